@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
+from itertools import dropwhile
 from typing import Any
 
 import click
@@ -20,7 +21,7 @@ from gangsched.config.policies import POLICIES
 from gangsched.documents.errors import found
 from gangsched.experiments import comparison, sweeps
 from gangsched.experiments.judging.headline import DELAY, QUEUED
-from gangsched.experiments.judging.metrics import in_column_order
+from gangsched.experiments.judging.metrics import METRICS, WEIGHTED_DELAY, in_column_order
 from gangsched.experiments.running.policies import VARIED, Options, parse_policy
 from gangsched.experiments.sweep_result import Sweep, setting_of
 from gangsched.gc_tuning import calm_collector
@@ -108,7 +109,9 @@ def _is_run_folder(name: str) -> bool:
 def _print_csv(rows: Sequence[Row]) -> None:
     header = dict.fromkeys(name for row in rows for name in row)
     columns = in_column_order(header, _OF_JUDGEMENT)
-    columns.sort(key=lambda name: name.startswith("delay_effect_"))  # after the columns of earlier releases
+    # The columns of each release come after those of earlier releases.
+    newer = set(dropwhile(lambda name: name != WEIGHTED_DELAY, METRICS))
+    columns.sort(key=lambda name: (name in newer, name.startswith("delay_effect_")))
     write_csv(sys.stdout, columns, (header | row for row in rows))
 
 

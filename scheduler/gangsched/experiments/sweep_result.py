@@ -16,10 +16,13 @@ from gangsched.experiments.judging.cheapest import Choice
 from gangsched.experiments.judging.effects import Effect, Values, paired_effect
 from gangsched.experiments.judging.headline import Headline, headline_of
 from gangsched.experiments.judging.intervals import mean_interval
-from gangsched.experiments.judging.metrics import LOST_WORK, METRICS, shown
+from gangsched.experiments.judging.metrics import LOST_WORK, METRICS, WEIGHTED_DELAY, shown
+from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.report.page import check_report, require_charts, sweep_page
 from gangsched.experiments.text import cheapest_text
 from gangsched.experiments.text.effect_text import advice, change_text, evidence_text
+from gangsched.experiments.text.opening import verdict_on_times
+from gangsched.experiments.text.prices import Prices
 from gangsched.experiments.text.tables import Cells, Missed
 from gangsched.experiments.text.views import markdown_table, not_judged_markdown, not_judged_text
 from gangsched.experiments.text.wording import as_sentence
@@ -50,6 +53,7 @@ _OTHER_COLUMNS = {
     "never_placed": "UNPLACED",
 }
 _MOST_ROWS_OF_COMMENT = 25
+_MOST_PRICES = 10
 _NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
 
 
@@ -187,7 +191,7 @@ class Sweep(ShownAsText):
         """
         check_report(path)
         cells = cheapest_text.table(self._choice) if self._choice.goals else self._means()
-        page = sweep_page(self._choice, self.verdict, cells, self.not_judged, command)
+        page = sweep_page(self._choice, self.verdict or self._prices, cells, self.not_judged, command)
         os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
         write_whole(os.fspath(path), page.encode())
 
@@ -250,7 +254,10 @@ class Sweep(ShownAsText):
             used.discard("goodput")  # without waste, goodput repeats the utilisation
         only_if_used = ("part", "money", "resource_seconds")
         time = self._headline
-        titles = {time.metric(each): f"{each} {time.key}".upper() for each in ("mean", "p90")} | _OTHER_COLUMNS
+        titles = {time.metric(each): f"{each} {time.key}".upper() for each in ("mean", "p90")}
+        if any(each.moves_against_headline(1, WEIGHTED_DELAY) for each in self._comparisons):
+            titles[WEIGHTED_DELAY] = f"GPU-weighted {time.key}".upper()
+        titles |= _OTHER_COLUMNS
         shown_anyway = {name for name in titles if METRICS[name].unit not in only_if_used} - {LOST_WORK}
         headlines = {name: title for name, title in titles.items() if name in used | shown_anyway}
         lines = [[*map(str.upper, axes), "RUNS", *headlines.values()]]
@@ -273,11 +280,35 @@ class Sweep(ShownAsText):
             lines.append([*(_label(row[axis]) for axis in axes), against, change])
         return [[*map(str.upper, axes), "AGAINST", f"mean {self._headline.noun}".upper()], *lines] if lines else []
 
+    @cached_property
+    def _comparisons(self) -> list[Outcome]:
+        """A comparison of each setting with its baseline."""
+        candidates = {setting_of(each.labels): each for each in self._choice.candidates}
+
+        def name(setting: Setting) -> str:
+            parts = ((axis, _label(part)) for axis, part in zip(AXES, setting, strict=True) if axis in self._axes)
+            return ", ".join(f"load {part}" if axis == "load" else part for axis, part in parts)
+
+        outcomes = (
+            self._choice.compared(candidates[baseline], candidates[setting], [name(baseline), name(setting)])
+            for setting, baseline in baselines_of(list(candidates)).items()
+        )
+        return [each for each in outcomes if each is not None]
+
+    @cached_property
+    def _prices(self) -> list[str]:
+        """The verdict of ``compare`` on each setting that has a price, which the means and effects would hide."""
+        every = ((outcome, Prices(outcome, with_figures=True)) for outcome in self._comparisons)
+        sentences = [verdict_on_times(outcome, prices) for outcome, prices in every if prices.of(1)]
+        hidden = len(sentences[_MOST_PRICES:])
+        more = [f"{counted(hidden, '[more setting has|more settings have]')} such losses."] if hidden else []
+        return [*map(on_one_line, sentences[:_MOST_PRICES]), *more]
+
     def _advice(self) -> list[str]:
-        meaning = [self._headline.meaning] if self._headline.meaning else []
+        opening = [*self._prices, *filter(None, [self._headline.meaning])]
         if len(self.runs) > 1 and all(run["seed"] is None for run in self.runs):
-            return [*meaning, "These are the figures in this one run; --seeds tells whether a difference is noise."]
-        return [*meaning, *advice(cast(list[Effect], self._headline_effects))]
+            return [*opening, "These are the figures in this one run; --seeds tells whether a difference is noise."]
+        return [*opening, *advice(cast(list[Effect], self._headline_effects))]
 
 
 def baselines_of(settings: list[Setting]) -> dict[Setting, Setting]:

@@ -366,7 +366,7 @@ def _run(packed: Packed, column: str | None, *blobs: bytes) -> Row:
     return {
         "row": row,
         "notes": [*map(with_own_paths, notes[:100]), *idle],
-        "figures": (evolve(figures, by={}) if column is None else figures).document(),
+        "figures": figures.document(),
         "deserved_by": run.summary.get("deserved_by"),
         "for_quota": _share_for_quota(run.summary.get("causes", {})),
         "not_judged": list(map(with_own_paths, not_judged_in(run)[:100])),

@@ -122,7 +122,7 @@ def test_an_eviction_is_a_difference():
 )
 def test_a_folder_equals_its_replay_also_without_the_columns_that_0_1_0_lacked(gates):
     replay = replay_trace(URGENT, "1x8gpu", out="run", queues=[], feature_gates=gates)
-    for lacking in ((), ("delay_below_full_size_mean", "delay_redone_mean")):  # today's columns, and those of 0.1.0
+    for lacking in ((), ("delay_below_full_size_mean", "delay_redone_mean", "delay_gpu_weighted")):  # today, and 0.1.0
         result = compare(runs={"live": replay, "read": "run"})
         assert {**result.table[0], "run": "read", **dict.fromkeys(lacking)} == result.table[1]
         assert result.first_difference is None
@@ -223,3 +223,10 @@ def test_a_report_on_folders_of_which_one_has_no_causes():
     assert gangsched("compare", "with", "without", "--report", "r.html").exit_code == 0
     page = Path("r.html").read_text(encoding="utf-8")
     assert all(text in page for text in ("Not every run has recorded", ">causes not recorded<", ">capacity</text>"))
+
+
+def test_a_list_of_policies_under_the_singular_keyword_is_replayed_without_a_warning():
+    notes, jobs = [], [{"submit": 0, "duration": 60, "gpus": 8}]
+    result = compare(jobs, "1x8gpu", policy=["fifo", "sjf"], on_note=notes.append)
+    assert [row["run"] for row in result.table] == ["fifo", "sjf"]
+    assert not any("not replayed" in note for note in notes)

@@ -9,6 +9,7 @@ from attrs import field, frozen
 
 from gangsched.experiments.judging.figures import Figures, Measured
 from gangsched.experiments.judging.goals import Goal, Replays, Verdict
+from gangsched.experiments.judging.outcome import Outcome
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.results.tables import Row
 
@@ -128,6 +129,18 @@ class Choice:
         ours, theirs = Replays(own, [pair[0] for pair in pairs]), Replays(first, [pair[1] for pair in pairs])
         for goal in self.goals:
             yield from goal.verdicts(ours, theirs, by_rows=self.by is not None)
+
+    def compared(self, baseline: Candidate, own: Candidate, names: Sequence[str]) -> Outcome | None:
+        """Return a comparison of two settings under these ``names``, or None if the main replay of either failed."""
+        if baseline.on_trace is None or own.on_trace is None:
+            return None
+        pairs = [(old, new) for old, new in zip(baseline.resamples, own.resamples, strict=True) if old and new]
+        resamples = [[old for old, _ in pairs], [new for _, new in pairs]]
+        return Outcome(names, [baseline.on_trace, own.on_trace], resamples, self.by, self.goals)
+
+    def first_like(self, own: Candidate) -> Candidate:
+        """Return the sweep's first setting with the same trace and load, to which relative goals refer."""
+        return next(each for each in self.candidates if each.demand == own.demand)
 
     def by_cost(self, judged: Sequence[Judged]) -> list[Judged]:
         """Return these settings of a sweep (combinations of trace, policy, cluster and load), the cheapest first.

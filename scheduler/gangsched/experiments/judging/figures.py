@@ -9,12 +9,16 @@ from attrs import frozen
 
 from gangsched.experiments.judging.days import Days
 from gangsched.experiments.judging.measuring import excess_without_days, of_jobs, with_sizes, without_days
+from gangsched.experiments.judging.metrics import METRICS, Metric
+from gangsched.experiments.judging.sizes import SizeClass, size_classes
 from gangsched.experiments.run import Run, same_in_every_run
 from gangsched.replay.results.tables import Row
 
 Value = str | float
 """A cell of the column ``by``. An empty cell is ''."""
 DEFAULT_COLUMN = "queue"
+_OF_SIZES = [METRICS[name] for name in ("jobs", "never_placed", "queued_mean", "delay_mean")]
+"""A verdict needs no other metrics of a size class."""
 
 
 class Unserved(NamedTuple):
@@ -46,11 +50,15 @@ class Measured(NamedTuple):
 
 @frozen
 class Figures:
-    """``days`` counts the whole days of arrivals. It is 0 unless the figures were made ``with_days``."""
+    """``days`` counts the whole days of arrivals. It is 0 unless the figures were made ``with_days``.
+
+    ``sizes`` has the classes of job sizes, whatever the column of ``by`` is.
+    """
 
     whole: Measured
     by: Mapping[Value, Measured]
     days: int = 0
+    sizes: Mapping[SizeClass, Measured] = {}
 
     @classmethod
     def of(cls, run: Run, column: str | None, *, with_days: bool = False, metrics: Row | None = None) -> Figures:
@@ -61,47 +69,59 @@ class Figures:
         jobs = run.whole_jobs
         days = Days.of([job.created for job in jobs], run.load, run.cut) if with_days else None
 
-        def measured(positions: Sequence[int], known: Row | None = None) -> Measured:
+        def measured(
+            positions: Sequence[int], known: Row | None = None, only: Sequence[Metric] | None = None
+        ) -> Measured:
             own = [jobs[position] for position in positions]
-            by_day = {} if days is None else without_days(own, [days.of_jobs[position] for position in positions])
+            by_day = {} if days is None else without_days(own, [days.of_jobs[position] for position in positions], only)
             unserved = [_unserved(run, at) for at in positions if not jobs[at].is_served]
-            served = of_jobs([job for job in own if job.is_served]) if unserved else None
-            return Measured(known or of_jobs(own), sum(job.is_stopped for job in own), by_day, unserved, served)
+            served = of_jobs([job for job in own if job.is_served], only) if unserved else None
+            return Measured(known or of_jobs(own, only), sum(job.is_stopped for job in own), by_day, unserved, served)
 
         members: dict[Value, list[int]] = {}
         for position, row in enumerate(run.whole_rows):
             cell = row.get(column or DEFAULT_COLUMN)
             members.setdefault("" if cell is None else cell, []).append(position)
         if metrics is None:
-            first, sizes, rest = with_sizes(run.metrics, run.whole_rows)
-            metrics = first | sizes | rest
+            first, of_sizes, rest = with_sizes(run.metrics, run.whole_rows)
+            metrics = first | of_sizes | rest
         whole = measured(range(len(jobs)), metrics)
         if days is not None and run.excess_over_time is not None:
             borders = days.borders(min((job.created for job in jobs), default=0), run.load)
             of_excess = excess_without_days(metrics, run.excess_over_time, borders)
             whole = whole._replace(without_day={**whole.without_day, **of_excess})
-        return cls(whole, {value: measured(own) for value, own in members.items()}, 0 if days is None else days.whole)
+        by = {value: measured(own) for value, own in members.items()}
+        sizes = {size: measured(own, only=_OF_SIZES) for size, own in size_classes(run.whole_rows).items()}
+        return cls(whole, by, 0 if days is None else days.whole, sizes)
 
     def document(self) -> dict[str, Any]:
         """For a sweep's cache."""
-        return {"days": self.days, "rows": [[None, *self.whole], *([value, *row] for value, row in self.by.items())]}
+        rows = [[None, *self.whole], *([value, *row] for value, row in self.by.items())]
+        return {"days": self.days, "rows": rows, "sizes": [[size, *row] for size, row in self.sizes.items()]}
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any]) -> Figures:
-        rows = {}
-        for value, metrics, stopped, without_day, *later in document["rows"]:
-            unserved, served = later or ((), None)  # caches of 0.5.0 lack these
-            by_number = {name: {int(day): each for day, each in own.items()} for name, own in without_day.items()}
-            rows[value] = Measured(metrics, stopped, by_number, [Unserved(*job) for job in unserved], served)
-        return cls(rows.pop(None), rows, document["days"])
+        rows = {value: _measured(*row) for value, *row in document["rows"]}
+        sizes = {SizeClass(size): _measured(*row) for size, *row in document.get("sizes", ())}  # 0.9.0 had none
+        return cls(rows.pop(None), rows, document["days"], sizes)
 
     def row(self, value: Value | None) -> Measured | None:
-        """The jobs with this value, or all jobs for None. None if there are no such jobs."""
+        """The jobs with this value or of this size class, or all jobs for None. None if there are no such jobs."""
+        if isinstance(value, SizeClass):
+            return self.sizes.get(value)
         return self.whole if value is None else self.by.get(value)
 
     def metric(self, name: str, value: Value | None = None) -> float | None:
         row = self.row(value)
         return None if row is None else row.metrics.get(name)
+
+
+def _measured(
+    metrics: Row, stopped: int, without_day: Row, unserved: Sequence[Any] = (), served: Row | None = None
+) -> Measured:
+    """Read one row of a sweep's cache. Those of 0.5.0 end after ``without_day``."""
+    by_number = {name: {int(day): each for day, each in own.items()} for name, own in without_day.items()}
+    return Measured(metrics, stopped, by_number, [Unserved(*job) for job in unserved], served)
 
 
 def _unserved(run: Run, position: int) -> Unserved:

@@ -29,7 +29,7 @@ DELAY = Headline(
     "delay",
     "delay",
     "delayed",
-    "Delay is how much later a job finishes than if it started on arrival at full size and lost no work.",
+    "Delay is time queued, plus redone work, plus time below full size weighted by the missing pods.",
 )
 PARTS_OF_DELAY = {
     "queued_mean": "queued",

@@ -49,6 +49,11 @@ class Loser(NamedTuple):
         """Whether its p90 or maximum grows while its mean does not. The mean may even fall."""
         return "mean" not in self.times
 
+    def telling_statistic(self, clear: Sequence[str]) -> str:
+        """Choose the statistic that shows the loss best: a ``clear`` one, and of those the mean, which most feel."""
+        statistics = clear or list(self.times)
+        return "mean" if "mean" in statistics else max(statistics, key=self.rise)
+
     def listed_name(self) -> str:
         """Name it in a list of losers. A table that shows its mean would otherwise seem to contradict the list."""
         name = value_text(self.value)
@@ -87,14 +92,17 @@ class RowChanges:
             return losers
         return [each for each in losers[:_MOST_TESTED] if self._clear_statistics(index, each)]
 
-    def worst_loss(self, index: int) -> str:
-        """Return a clause without figures on the sure loser that loses most, or '' if there is none."""
+    def worst_loss(self, index: int) -> tuple[str, str, Value] | None:
+        """Return a clause without figures on the sure loser that loses most, the metric that shows it, and its row."""
         if not (losers := self.sure_losers(index)):
-            return ""
-        headline, clear = self._outcome.headline, self._clear_statistics(index, losers[0])
-        if "mean" in (clear or losers[0].times):
-            return f"the mean {headline.noun} of {self._name(losers[0])} {'clearly ' * bool(clear)}grows"
-        return f"some jobs of {self._name(losers[0])} are {headline.verb} longer"
+            return None
+        headline, worst = self._outcome.headline, losers[0]
+        clear = self._clear_statistics(index, worst)
+        if (statistic := worst.telling_statistic(clear)) == "mean":
+            clause = f"the mean {headline.noun} of {self._name(worst)} {'clearly ' * bool(clear)}grows"
+        else:
+            clause = f"some jobs of {self._name(worst)} are {headline.verb} longer"
+        return clause, headline.metric(statistic), worst.value
 
     def _name(self, loser: Loser) -> str:
         """Name a loser, as in ``queue "inference"``. Without the quotes, the name reads as a word of the sentence."""
@@ -118,9 +126,8 @@ class RowChanges:
         return f"{text}."
 
     def _what_grows(self, index: int, loser: Loser, clear: Sequence[str]) -> str:
-        """Name the statistic that shows a loss best: a clear one, and of those the mean, which most jobs feel."""
-        outcome, statistics = self._outcome, clear or list(loser.times)
-        statistic = "mean" if "mean" in statistics else max(statistics, key=loser.rise)
+        """Say how the statistic grows that shows a loss best."""
+        outcome, statistics, statistic = self._outcome, clear or list(loser.times), loser.telling_statistic(clear)
         whose = self._name(loser)
         if outcome.pair(index, loser.value).stuck_in_both:
             whose = f"the jobs that run in {whose}"

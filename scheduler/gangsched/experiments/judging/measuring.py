@@ -14,6 +14,7 @@ from gangsched.replay.playing.excess import Stretches
 from gangsched.replay.results.spread import Spread
 from gangsched.replay.results.tables import OwnColumns, Row
 from gangsched.traces.times import SECOND
+from gangsched_framework.gpus import WHOLE_GPU
 
 
 def whole_job(row: Row, own: OwnColumns) -> WholeJob:
@@ -29,9 +30,10 @@ def whole_job(row: Row, own: OwnColumns) -> WholeJob:
     created = round(row["created"] * SECOND)
     lost_time = None if row.get(lost) is None else round(row[lost] * SECOND)
     of_delay = map(row.get, (own.delay, own.delay_below_full_size, own.delay_redone))
-    delay = (None if time is None else round(time * SECOND) for time in of_delay)
+    delay, below_full_size, redone = (None if time is None else round(time * SECOND) for time in of_delay)
     return WholeJob(
-        row["queue"], created, wait, in_line, completion, duration, has_failed, is_stopped, lost_time, *delay
+        *(row["queue"], created, wait, in_line, completion, duration, has_failed, is_stopped, lost_time),
+        *(delay, below_full_size, redone, round((row.get("gpus") or 0) * WHOLE_GPU)),
     )
 
 
@@ -46,16 +48,23 @@ def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -
     def sample(value_of: Any) -> Sample:
         return Sample.of(value for value in map(value_of, jobs) if value is not None)
 
-    return {each.name: each.of_sample(sample(each.of_jobs.value)) for each in metrics if each.of_jobs is not None}
+    return {
+        each.name: each.of_sample(sample(own.value), None if own.per is None else sample(own.per))
+        for each in metrics
+        if (own := each.of_jobs) is not None
+    }
 
 
-def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dict[int, float | None]]:
+def without_days(
+    jobs: Sequence[WholeJob], days: Sequence[int], metrics: Iterable[Metric] | None = None
+) -> dict[str, dict[int, float | None]]:
     """Recompute each job metric once for each day, leaving out the jobs that arrived on that day.
 
     The spread of these values shows how much a metric depends on which days the trace covers. Confidence intervals are
     estimated from that spread (the jackknife method).
 
-    ``days`` holds each job's day of arrival. The result is indexed as ``result[metric_name][omitted_day]``.
+    ``days`` holds each job's day of arrival. The result is indexed as ``result[metric_name][omitted_day]``. If
+    ``metrics`` is given, only those metrics are computed.
     """
 
     @cache
@@ -64,9 +73,12 @@ def without_days(jobs: Sequence[WholeJob], days: Sequence[int]) -> dict[str, dic
         return without_each_day((value, day) for value, day in pairs if value is not None)
 
     return {
-        each.name: {day: each.of_sample(sample) for day, sample in samples(each.of_jobs.value).items()}
-        for each in METRICS.values()
-        if each.of_jobs is not None
+        each.name: {
+            day: each.of_sample(sample, None if own.per is None else samples(own.per)[day])
+            for day, sample in samples(own.value).items()
+        }
+        for each in (METRICS.values() if metrics is None else metrics)
+        if (own := each.of_jobs) is not None
     }
 
 

@@ -59,6 +59,7 @@ class WholeJob(NamedTuple):
     delay: int | None = None
     delay_below_full_size: int | None = None
     delay_redone: int | None = None
+    milli_gpus: int = 0
 
     @property
     def is_served(self) -> bool:
@@ -66,10 +67,14 @@ class WholeJob(NamedTuple):
 
 
 class OfJobs(NamedTuple):
-    """A statistic of one value for each job. A job whose value is None does not count."""
+    """A statistic of one value for each job. A job whose value is None does not count.
+
+    A weighted mean has ``per``, which is a job's weight. Its ``value`` is already multiplied by that weight.
+    """
 
     statistic: Statistic
     value: Callable[[WholeJob], float | None]
+    per: Callable[[WholeJob], float | None] | None = None
 
 
 @frozen
@@ -95,11 +100,12 @@ class Metric:
         """Whether a job that never starts or never ends would make the value look better than it is."""
         return self.of_jobs is not None and self.unit in ("seconds", "ratio")
 
-    def of_sample(self, sample: Sample) -> float | None:
-        """The statistic, rounded as in a replay's summary."""
-        value = None if self.of_jobs is None else self.of_jobs.statistic(sample)
-        if value is None:
+    def of_sample(self, sample: Sample, per: Sample | None = None) -> float | None:
+        """The statistic, rounded as in a replay's summary. ``per`` is the sample of ``OfJobs.per``."""
+        if self.of_jobs is None or (value := self.of_jobs.statistic(sample)) is None:
             return None
+        if per is not None:
+            value = sample.total // per.total
         return int(value // _MILLISECOND) / 1000 if self.unit == "seconds" else round(value, 6)
 
 
@@ -178,7 +184,16 @@ def _part_of_delay(part: str, title: str) -> Metric:
     return Metric(f"{part}_mean", f"{title}, mean", "seconds", of_jobs=OfJobs(mean, attrgetter(part)))
 
 
+def _weight(job: WholeJob) -> int | None:
+    return job.milli_gpus if job.milli_gpus and job.delay is not None else None
+
+
+def _weighted_delay(job: WholeJob) -> int | None:
+    return job.milli_gpus * job.delay if job.milli_gpus and job.delay is not None else None
+
+
 LOST_WORK = "lost_gpu_hours"
+WEIGHTED_DELAY = "delay_gpu_weighted"
 EXCESS = ("excess_gpu_seconds", "excess_cpu_seconds")
 """The metrics of fairness. A run has the second only if its jobs mainly ask for CPUs."""
 _EVERY_STATISTIC = "mean p50 p90 p99 max"
@@ -278,6 +293,7 @@ COLUMNS = (
     *_times("delay", "delay", "delay_seconds", _EVERY_STATISTIC, place=Place.NEW),
     _part_of_delay("delay_below_full_size", "delay below full size"),
     _part_of_delay("delay_redone", "delay by redone work"),
+    Metric(WEIGHTED_DELAY, "delay, weighted by GPUs", "seconds", of_jobs=OfJobs(mean, _weighted_delay, per=_weight)),
 )
 """Add a new metric at the end."""
 METRICS = {metric.name: metric for metric in COLUMNS if metric.title}
@@ -291,6 +307,7 @@ DEFINITIONS = {
     "including time after an eviction or a failure. For a job that never starts, it lasts until the replay ends. Its "
     "JSON keys begin with queued.",
     "delay": DELAY_DEFINITION,
+    "weighted by GPUs": "The mean in which each job counts once for each of its GPUs, so large jobs count more.",
     "causes": DEFINITION,
     "completion": "The time from a job's arrival to the end of its last pod, for jobs that finished.",
     "placed, not finished": "Jobs that still ran when the replay ended, or were evicted or deleted for good. "

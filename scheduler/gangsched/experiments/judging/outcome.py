@@ -16,6 +16,7 @@ from gangsched.experiments.judging.goals import Goal, Replays, Verdict
 from gangsched.experiments.judging.headline import Headline, headline_of
 from gangsched.experiments.judging.metrics import has_rows, metric_named
 from gangsched.experiments.judging.pairing import Pair
+from gangsched.experiments.judging.sizes import SizeClass
 from gangsched.queue_check import QueueCheck
 
 _NAMED_BY_VALUE = ("queues=", "nodes=")
@@ -109,8 +110,8 @@ class Outcome:
         return self.values if self.by is not None or len(self.values) > 1 else ()
 
     def row_name(self, value: Value) -> str:
-        """Such as ``queue vision``."""
-        return f"{self.column} {value_text(value)}"
+        """Such as ``queue vision``, or ``jobs with 5-8 GPUs``."""
+        return f"jobs with {value}" if isinstance(value, SizeClass) else f"{self.column} {value_text(value)}"
 
     def pair(self, index: int, value: Value | None = None) -> Pair:
         """The jobs with this value, or all jobs, in the first run and in the run at ``index``."""
@@ -141,6 +142,17 @@ class Outcome:
         before, after = (self.runs[index].metric(metric, value) for index in (one, other))
         is_time = metric_named(metric).unit == "seconds"
         return is_time and before is not None and after is not None and is_about_equal(before, after)
+
+    def moves_against_headline(self, index: int, metric: str) -> bool:
+        """Whether this time rises or falls in the run at ``index``, while the verdict's mean does not do the same."""
+
+        def direction(name: str) -> int:
+            before, after = (self.runs[at].metric(name) for at in (0, index))
+            if before is None or after is None or is_about_equal(before, after):
+                return 0
+            return 1 if after > before else -1
+
+        return direction(metric) not in (0, direction(self.headline.mean))
 
     def unserved(self, index: int) -> int:
         """The jobs that never started or were stopped, on the unchanged trace and in all resamples together."""

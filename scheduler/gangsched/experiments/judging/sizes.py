@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterable, Sequence
 from statistics import fmean
@@ -10,6 +11,18 @@ from gangsched.replay.results.tables import Row
 
 SIZE_UNITS = {"gpus": "GPU", "cpus": "CPU", "pods": "pod"}
 _OF_SIZE = re.compile(rf"(wait_mean|never_placed)_((?:[0-9]{{1,18}}-)?([0-9]{{1,18}}))_(?:{'|'.join(SIZE_UNITS)})")
+
+
+class SizeClass(str):
+    """The name of a class of job sizes, such as ``5-8 GPUs``. Its type tells it from a value of ``--by``."""
+
+    __slots__ = ()
+
+    @property
+    def wait_mean(self) -> str:
+        """The name of the metric of its mean wait, such as ``wait_mean_5-8_gpus``."""
+        size, unit = self.split()
+        return f"wait_mean_{size}_{unit.lower().removesuffix('s')}s"
 
 
 def without_size(name: str) -> str:
@@ -51,17 +64,30 @@ def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
     Size is measured in ``unit`` (``gpus``, ``cpus`` or ``pods``). The classes are 0, 1, 2, 3-4, 5-8 and so on. A class
     without jobs is left out.
     """
-    classes: dict[int, list[float | None]] = {}
-    for job in jobs:
-        size = int(-(-(job[unit] or 0) // 1))
-        classes.setdefault(_size_class(size), []).append(job["wait"])
     rows = []
-    for most, every in sorted(classes.items()):
+    for most, positions in _positions_by_size(jobs, unit):
+        every = [jobs[position]["wait"] for position in positions]
         waits = [wait for wait in every if wait is not None]
         counts = {"jobs": len(every), "never_placed": len(every) - len(waits)}
         mean = round(fmean(waits), 6) if waits else None
         rows.append({"unit": unit, "size": _size_label(most), "up_to": most, **counts, "wait_mean": mean})
     return rows
+
+
+def size_classes(jobs: Sequence[Row]) -> dict[SizeClass, list[int]]:
+    """Return the positions in ``jobs`` of the jobs of each size class, from the smallest class to the largest."""
+    unit = size_unit([jobs])
+    return {
+        SizeClass(f"{_size_label(most)} {SIZE_UNITS[unit]}{'s' * (most != 1)}"): positions
+        for most, positions in _positions_by_size(jobs, unit)
+    }
+
+
+def _positions_by_size(jobs: Sequence[Row], unit: str) -> list[tuple[int, list[int]]]:
+    classes: dict[int, list[int]] = {}
+    for position, job in enumerate(jobs):
+        classes.setdefault(_size_class(math.ceil(job.get(unit) or 0)), []).append(position)
+    return sorted(classes.items())
 
 
 def _size_class(size: int) -> int:

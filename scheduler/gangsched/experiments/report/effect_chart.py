@@ -11,13 +11,13 @@ from typing import NamedTuple
 
 from gangsched.documents.columns import shortened
 from gangsched.experiments.judging.figures import Value
-from gangsched.experiments.judging.metrics import EXCESS, LOST_WORK
+from gangsched.experiments.judging.metrics import EXCESS, LOST_WORK, WEIGHTED_DELAY
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.report.markup import side_by_side, tag
 from gangsched.experiments.text.effect_text import signed_change
 from gangsched.experiments.text.main_table import MainTable, title_of
 
-_DRAWN = (*EXCESS, LOST_WORK, "never_placed", "failed", "completion_mean")
+_DRAWN = (*EXCESS, LOST_WORK, "never_placed", "failed", "completion_mean", WEIGHTED_DELAY)
 _LIMITS = (0.1, 0.25, 0.5, 1)
 """The axis ends at the first of these changes that holds all marks. A mark beyond the last one is an arrow."""
 _LONGEST_NAME = 25
@@ -41,6 +41,7 @@ def effect_chart(table: MainTable) -> Iterator[str]:
     """Yield the chart's legend, and a panel for each later run. Its rows are the main ones of ``table``."""
     outcome, lead = table.outcome, table.outcome.row_metric
     rows: list[tuple[str, Value | None]] = [(lead, None), *((lead, value) for value in table.values())]
+    rows += [(metric, value) for metric, value in table.rows_of_prices() if metric == lead]
     drawn = (*map(outcome.headline.metric, ("mean", "p90", "max")), *_DRAWN)
     rows += [(metric, None) for metric in table.other_metrics() if metric in drawn]
     panels = {
@@ -72,7 +73,7 @@ def mark_of(outcome: Outcome, index: int, metric: str, value: Value | None) -> M
         interval = (low - 1, high - 1) if effect["kind"] == "ratio" else (low / before, high / before)
         interval = max(-1, interval[0]), interval[1]  # no figure falls below 0
     return Mark(
-        title=title_of(metric) if value is None else shortened(outcome.row_name(value), _LONGEST_NAME),
+        title=title_of(metric, outcome) if value is None else shortened(outcome.row_name(value), _LONGEST_NAME),
         is_of_row=value is not None,
         text=signed_change(outcome, index, metric, value),
         verdict=outcome.clear_change(index, metric, value) or "unclear",

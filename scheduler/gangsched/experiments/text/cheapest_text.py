@@ -10,6 +10,7 @@ from gangsched.experiments.judging.cheapest import Candidate, Choice, Judged
 from gangsched.experiments.judging.figures import value_text
 from gangsched.experiments.judging.goals import Goal, Verdict, may_be_noise
 from gangsched.experiments.judging.metrics import METRICS, metric_named, shown
+from gangsched.experiments.text.prices import Prices
 from gangsched.experiments.text.tables import Best, Cells, Missed, verdict_evidence
 from gangsched.experiments.text.unserved import named_jobs
 from gangsched.queue_check import QueueCheck
@@ -89,9 +90,8 @@ def sentences(choice: Choice) -> list[str]:
         if choice.cheapest is None:
             lines.append(Missed(f"No setting that was tried is enough for every {every}."))
         else:
-            lines.append(
-                f"The first setting that is enough for every {every} is {names.of(choice.cheapest.candidate)}."
-            )
+            name, but = names.of(choice.cheapest.candidate), _but(choice.cheapest, choice, names)
+            lines.append(f"The first setting that is enough for every {every} is {name}{but}.")
     return lines
 
 
@@ -100,7 +100,7 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
     what = "addition" if names.shapes and "nodes" not in names.axes else "setting"
     best = next((each for each in rivals if each.is_met), None)
     if any(goal.factor is not None for goal in choice.goals):
-        first = next(each for each in choice.candidates if each.demand == rivals[0].candidate.demand)
+        first = choice.first_like(rivals[0].candidate)
         yield f"The factors in the goals refer to the first setting, {names.of(first)}."
     if best is None:
         yield f"No {what} meets {goals}."
@@ -111,11 +111,20 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
         opening = f"The cheapest {what} that meets {goals}"
     else:
         opening = f"The {what} with the fewest node hours that meets {goals}"
-    yield f"{opening} is {names.of(best.candidate)}: {_cost(best, rivals, choice)}."
+    yield f"{opening} is {names.of(best.candidate)}: {_cost(best, rivals, choice)}{_but(best, choice, names)}."
     yield from best.candidate.queue_check.lines()
     yield from _broken_queues(rivals, names)
     yield from _doubts(best, rivals, choice, names)
     yield from _in_resamples(best, rivals, choice, names)
+
+
+def _but(winner: Judged, choice: Choice, names: Names) -> str:
+    """Return the end of a sentence that names a winner's prices against the first setting, or '' if it has none."""
+    own, first = winner.candidate, choice.first_like(winner.candidate)
+    outcome = None if own is first else choice.compared(first, own, [names.of(first), names.of(own)])
+    if outcome is None or not (prices := Prices(outcome, with_figures=True).text(1)):
+        return ""
+    return f", but {prices} against the first setting ({names.of(first)}), which no goal limits"
 
 
 def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: Names) -> Iterator[str]:
@@ -175,7 +184,7 @@ def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names:
         else:
             yield (
                 f"The first setting to do so in all resamples is {names.of(safe.candidate)}: "
-                f"{_cost(safe, rivals, choice)}."
+                f"{_cost(safe, rivals, choice)}{_but(safe, choice, names)}."
             )
 
 

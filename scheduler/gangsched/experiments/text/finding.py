@@ -14,6 +14,7 @@ from gangsched.experiments.text import unserved
 from gangsched.experiments.text.effect_text import evidence_text, percent_text, size_warning, what_would_settle
 from gangsched.experiments.text.lost_work import lost_work_sentence
 from gangsched.experiments.text.opening import check_sentences, verdict_on_times
+from gangsched.experiments.text.prices import Prices
 from gangsched.experiments.text.wording import MOST_RUNS_NAMED, joined, named_runs
 from gangsched.replay.results.estimated import Estimated
 from gangsched.replay.results.tables import Row
@@ -35,7 +36,7 @@ class Words(NamedTuple):
     """The sentences that go with the table, and so do not repeat it.
 
     The ``verdict``, the ``meaning`` of its figure and the ``scope`` stand above the table. The ``losers`` and the
-    ``doubts`` stand below it.
+    ``doubts`` stand below it. ``repeats`` are those of the ``losers`` that a short text leaves out.
     """
 
     verdict: Sequence[str] = ()
@@ -43,17 +44,20 @@ class Words(NamedTuple):
     losers: Sequence[str] = ()
     doubts: Sequence[str] = ()
     meaning: str = ""
+    repeats: Sequence[str] = ()
 
     @classmethod
     def of(cls, outcome: Outcome) -> Words:
-        rows = RowChanges(outcome)
-        verdict = list(check_sentences(outcome, rows)) if outcome.goals else []
+        prices = Prices(outcome)
+        verdict = list(check_sentences(outcome, prices)) if outcome.goals else []
         if all(run.metric(outcome.headline.mean) is None for run in outcome.runs):
             return cls([*verdict, "No job arrived."])
         if not verdict and len(outcome.runs) > 1:
-            verdict = [verdict_on_times(outcome, rows)]
-        losers, doubts = filter(None, _who_loses(outcome, rows)), filter(None, _doubts(outcome))
-        return cls(verdict, _scope(outcome), list(losers), list(doubts), outcome.headline.meaning)
+            verdict = [verdict_on_times(outcome, prices)]
+        losers, doubts = filter(None, _who_loses(outcome, prices.rows)), filter(None, _doubts(outcome))
+        return cls(
+            verdict, _scope(outcome), list(losers), list(doubts), outcome.headline.meaning, _repeats(outcome, prices)
+        )
 
 
 def finding(outcome: Outcome, recorded: Row | None, estimated: Estimated | None = None) -> Finding:
@@ -68,6 +72,7 @@ def finding(outcome: Outcome, recorded: Row | None, estimated: Estimated | None 
     )
     sentences = [*words.verdict, *changes, *words.losers, *_intervals(outcome), *words.doubts, of_estimates]
     details = [_opposite_maximum(outcome, index) for index in outcome.changed_runs]
+    details += map(Prices(outcome).sentence, outcome.changed_runs)
     if recorded is not None:
         whose = ", for the jobs that had started" if of_estimates else ""
         details.append(f"The trace recorded a mean wait of {shown(recorded['wait_mean'], 'seconds')}{whose}.")
@@ -133,6 +138,16 @@ def _who_loses(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
             yield f"There are also such losers in {counted(more, 'more run')}."
     yield unserved.always_unserved_sentence(outcome)
     yield unserved.newly_served_sentence(outcome)
+
+
+def _repeats(outcome: Outcome, prices: Prices) -> list[str]:
+    """Return the sentences on losers that only repeat the verdict and the table, if several runs have one."""
+    if len(outcome.changed_runs) > MOST_RUNS_NAMED:  # then the verdict names no loser
+        return []
+    named = ((index, price) for index in outcome.changed_runs for price in prices.of(index))
+    plain = {f"Under {outcome.labels[index]}, {prices.measured(index, price)}." for index, price in named}
+    repeats = [text for text in map(prices.rows.loser_sentence, outcome.changed_runs) if text in plain]
+    return repeats if len(repeats) > 1 else []
 
 
 def _intervals(outcome: Outcome) -> Iterator[str]:

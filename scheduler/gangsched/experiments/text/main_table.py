@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 
 from attrs import frozen
 
@@ -11,11 +12,12 @@ from gangsched.experiments.judging.effects import NEGLIGIBLE_PART
 from gangsched.experiments.judging.figures import Value, value_text
 from gangsched.experiments.judging.goals import Verdict
 from gangsched.experiments.judging.headline import DELAY, PARTS_OF_DELAY, QUEUED
-from gangsched.experiments.judging.metrics import EXCESS, LOST_WORK, METRICS, shown
+from gangsched.experiments.judging.metrics import EXCESS, LOST_WORK, METRICS, WEIGHTED_DELAY, shown
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.judging.sizes import SIZE_UNITS
 from gangsched.experiments.text.effect_text import signed_change, signed_range
 from gangsched.experiments.text.lost_work import rows_that_differ
+from gangsched.experiments.text.prices import Prices
 from gangsched.experiments.text.tables import Best, Cells, Missed, Worse, main_cause
 from gangsched.replay.results.causes.text import SplitDocument
 from gangsched.replay.results.tables import Row
@@ -28,11 +30,18 @@ _UTILISATIONS = [f"{resource}_utilisation_until_last_arrival" for resource in ("
 _GPU_TIME = ("goodput", "gpu_idle", "gpu_held", "gpu_lost", LOST_WORK)
 
 
-def title_of(metric: str) -> str:
+def title_of(metric: str, outcome: Outcome) -> str:
+    if metric == WEIGHTED_DELAY and _is_all_time_queued(outcome):
+        return METRICS[metric].title.replace(DELAY.noun, QUEUED.noun)
     return f"{METRICS[metric].title} (less is fairer)" if metric in EXCESS else METRICS[metric].title
 
 
-@frozen(kw_only=True)
+def _is_all_time_queued(outcome: Outcome) -> bool:
+    """Return whether every run's delay equals its time queued. An old run folder has no delay to tell by."""
+    return outcome.headline is QUEUED and all(run.metric(DELAY.mean) is not None for run in outcome.runs)
+
+
+@frozen(kw_only=True, slots=False)
 class MainTable:
     """Opens with the metric of the verdict, its effects and its value for each queue. The other metrics follow.
 
@@ -52,7 +61,11 @@ class MainTable:
         lines = [["", "JOBS", *outcome.labels, "recorded", "GOAL"], self._line(lead), *self._effect_lines()]
         lines += self._parts_of(lead)
         if values := self.values():
-            lines += [[f"{title_of(lead)}, by {outcome.column}"], *(self._line(lead, value) for value in values)]
+            lines += [
+                [f"{title_of(lead, outcome)}, by {outcome.column}"],
+                *(self._line(lead, value) for value in values),
+            ]
+        lines += [self._line_of_price(metric, value) for metric, value in self.rows_of_prices()]
         for metric in self.other_metrics():
             lines += [self._line(metric), *self._parts_of(metric)]
             if metric == LOST_WORK:
@@ -76,21 +89,38 @@ class MainTable:
 
         return sorted(outcome.values, key=rank)[: self.most_rows]
 
+    @cached_property
+    def _priced(self) -> list[tuple[str, Value | None]]:
+        """The metric and the row of each price that a run has."""
+        prices = Prices(self.outcome)
+        every = (price for index in self.outcome.changed_runs for price in prices.of(index))
+        return [(price.metric, price.value) for price in every]
+
+    def rows_of_prices(self) -> list[tuple[str, Value]]:
+        """Return the metric and the row of each price that only some jobs pay, unless ``values`` shows it."""
+        listed = {(self.outcome.row_metric, value) for value in self.values()}
+        own = ((metric, value) for metric, value in dict.fromkeys(self._priced) if value is not None)
+        return [each for each in own if each not in listed]
+
     def other_metrics(self) -> list[str]:
         """Return the metrics that follow that of the verdict."""
         outcome = self.outcome
         times = [name for key in (outcome.headline.key, "queued") for name in METRICS if name.startswith(f"{key}_")]
         names = dict.fromkeys(["jobs", *times, *_MAIN, LOST_WORK, *METRICS])
         del names[outcome.row_metric]
-        of_goals = {goal.metric for goal in outcome.goals}
+        needed = {goal.metric for goal in outcome.goals} | {metric for metric, value in self._priced if value is None}
+        if any(outcome.moves_against_headline(index, WEIGHTED_DELAY) for index in range(1, len(outcome.runs))):
+            needed.add(WEIGHTED_DELAY)
         is_wanted = self._is_own_figure if self.wide else self._is_telling
-        return [name for name in names if name in of_goals or is_wanted(name)]
+        return [name for name in names if name in needed or is_wanted(name)]
 
     def _figures(self, metric: str) -> list[float | None]:
         return [run.metric(metric) for run in self.outcome.runs]
 
     def _is_own_figure(self, metric: str) -> bool:
         """Return whether the wide table has a line for this metric. A delay that equals the time queued has none."""
+        if metric == WEIGHTED_DELAY:
+            return self._says_something(metric)
         if metric.startswith(DELAY.key) and (self.outcome.headline is not DELAY or metric in PARTS_OF_DELAY):
             return False
         is_of_gpu_time = metric in _GPU_TIME and any(figure is not None for figure in self._figures(metric))
@@ -147,12 +177,17 @@ class MainTable:
         jobs = next(filter(None, (run.metric("jobs", value) for run in reversed(outcome.runs))), 0)
         recorded = self.recorded.get(metric) if self.recorded and value is None else None
         return [
-            title_of(metric) if value is None else f"  {value_text(value)}",
+            title_of(metric, outcome) if value is None else f"  {value_text(value)}",
             f"{jobs:,}" if is_lead and outcome.named_values else "",
             *(self._figure(index, metric, value) for index in range(len(outcome.runs))),
             "" if recorded is None else shown(recorded, METRICS[metric].unit),
             self._goal_cell(metric, value),
         ]
+
+    def _line_of_price(self, metric: str, value: Value) -> list[str]:
+        """Return the line of one metric for some jobs, with a title that needs no heading above it."""
+        _, *cells, _ = self._line(metric, value)
+        return [f"{title_of(metric, self.outcome)}, {self.outcome.row_name(value)}", *cells]
 
     def _goal_cell(self, metric: str, value: Value | None) -> str:
         """Return the worst verdict of a line. The first line of a queue stands for all goals, whatever their metric."""

@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from enum import Enum
 
 from gangsched.documents.columns import counted, listed
-from gangsched.experiments.judging.effects import NEGLIGIBLE_PART, is_about_equal
+from gangsched.experiments.judging.effects import is_about_equal
 from gangsched.experiments.judging.figures import value_text
-from gangsched.experiments.judging.goals import Goal, Verdict, may_be_luck, may_be_noise
-from gangsched.experiments.judging.headline import DELAY
-from gangsched.experiments.judging.losers import RowChanges
-from gangsched.experiments.judging.metrics import LOST_WORK, has_rows
+from gangsched.experiments.judging.goals import Verdict, may_be_luck, may_be_noise
 from gangsched.experiments.judging.outcome import Outcome
-from gangsched.experiments.text.lost_work import hours_text, more_lost
+from gangsched.experiments.text.prices import Prices
+from gangsched.experiments.text.run_result import Result, result_of
 from gangsched.experiments.text.tables import verdict_evidence
-from gangsched.experiments.text.wording import MOST_RUNS_NAMED, joined, named_runs
+from gangsched.experiments.text.wording import MOST_RUNS_NAMED, named_runs
 from gangsched.queue_check import Problem
-
-_LOSS_METRICS = (LOST_WORK, "gpu_lost")
 
 # --- with goals -------------------------------------------------------------------------------------------------------
 
 
-def check_sentences(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
+def check_sentences(outcome: Outcome, prices: Prices) -> Iterator[str]:
     """Yield sentences that say whether the last run of a comparison passes the user's check, and why.
 
     The run passes if it meets all the user's goals, such as ``queued_p90<=2h``, and its Kueue or Volcano queue
@@ -38,7 +33,7 @@ def check_sentences(outcome: Outcome, rows: RowChanges) -> Iterator[str]:
     elif missed:
         yield f"The check FAILS: {label} misses {_what_is_missed(outcome, missed)}{_noise(missed)}."
     else:
-        yield f"The check passes: {label} meets {_what_is_met(outcome)}{_reservations(outcome, rows)}."
+        yield f"The check passes: {label} meets {_what_is_met(outcome)}{_reservations(outcome, prices)}."
     if check.doubts:
         yield f"Doubt: {_first_of(check.doubts, 'doubt')}"
 
@@ -90,21 +85,15 @@ def _what_is_met(outcome: Outcome) -> str:
     return text + f" in every {outcome.column}" * has_verdicts_of_rows
 
 
-def _reservations(outcome: Outcome, rows: RowChanges) -> str:
+def _reservations(outcome: Outcome, prices: Prices) -> str:
     """Return caveats to a passing check, such as "this may be luck", or '' if there are none.
 
     The check tests only the user's goals, such as ``queued_p90<=2h``. So one caveat reports harm that the goals do not
     cover, such as more lost GPU time. Another warns that the pass may be luck, if a goal is met on only a few of the
     random variations of the trace (``--seeds``).
     """
-    goals, last, harms = outcome.goals, len(outcome.runs) - 1, []
-    if not any(goal.needs_served_jobs for goal in goals):
-        harms += _unserved_harm(outcome, last)
-    if not any(goal.metric in _LOSS_METRICS for goal in goals):
-        harms += _lost_work_harm(outcome, last)
-    if outcome.by is None or not any(_limits_headline(outcome, goal) for goal in goals):
-        harms += _row_harm(rows, last)
-    text = f", but {joined(harms)}, which no goal limits" if harms else ""
+    goals, harms = outcome.goals, prices.text(len(outcome.runs) - 1)
+    text = f", but {harms}, which no goal limits" if harms else ""
     if lucky := list(filter(may_be_luck, outcome.verdicts)):
         least = min(lucky, key=lambda verdict: verdict["met_in"] / verdict["resamples"])
         where = "" if least["value"] is None else f" in {outcome.row_name(least['value'])}"
@@ -114,43 +103,21 @@ def _reservations(outcome: Outcome, rows: RowChanges) -> str:
     return text
 
 
-def _limits_headline(outcome: Outcome, goal: Goal) -> bool:
-    """Whether the goal limits the time that each row loses. A wait or the time queued is only a part of a delay."""
-    is_only_part = outcome.headline is DELAY and goal.metric.startswith(("queued_", "wait_"))
-    return has_rows(goal.metric) and goal.needs_served_jobs and not is_only_part
-
-
 # --- without goals ----------------------------------------------------------------------------------------------------
 
 
-class _Result(Enum):
-    """What a run does against the baseline, in the order of the verdict. Each has a full and a short wording."""
-
-    CUTS_MOST = ("{clearly}cut{s} the mean {time} against {first}, more than the others",)
-    CUTS = "{clearly}cut{s} the mean {time} against {first}", "also {clearly}cut{s} it"
-    RAISES = "{clearly}raise{s} the mean {time} against {first}", "{clearly}raise{s} it"
-    UNCLEAR = "make{s} no clear difference to the mean {time} against {first}", "make{s} no clear difference to it"
-    SAME = "leave{s} the mean {time} about the same as under {first}", "leave{s} it about the same"
-    CUTS_BY_SERVING_FEWER = ("cut{s} the mean {time} against {first}, but serve{s} fewer jobs in the resamples",)
-    SERVES_MORE = ("serve{s} more jobs than {first}",)
-    SERVES_FEWER = ("serve{s} fewer jobs than {first}",)
-    UNKNOWN = ("cannot be compared with {first}",)
-
-
-def verdict_on_times(outcome: Outcome, rows: RowChanges) -> str:
+def verdict_on_times(outcome: Outcome, prices: Prices) -> str:
     """Say what each later run does to the mean delay or time queued, against the first run.
 
     Runs with the same result share a sentence. The sizes are left to the table.
     """
-    results = {index: _result(outcome, index) for index in outcome.changed_runs}
-    cutting = [index for index, result in results.items() if result is _Result.CUTS]
+    results = {index: result_of(outcome, index) for index in outcome.changed_runs}
+    cutting = [index for index, result in results.items() if result is Result.CUTS]
     if len(cutting) > 1 and (best := _best_of(outcome, cutting)) is not None:
-        results[best] = _Result.CUTS_MOST
-    alike: dict[tuple[_Result, str], list[str]] = {}
-    for index in sorted(results, key=lambda index: list(_Result).index(results[index])):
-        is_bad_news = results[index] in (_Result.RAISES, _Result.SERVES_FEWER, _Result.CUTS_BY_SERVING_FEWER)
-        but = "" if is_bad_news else _but(outcome, rows, index)
-        alike.setdefault((results[index], but), []).append(outcome.labels[index])
+        results[best] = Result.CUTS_MOST
+    alike: dict[tuple[Result, str], list[str]] = {}
+    for index in sorted(results, key=lambda index: list(Result).index(results[index])):
+        alike.setdefault((results[index], _but(outcome, prices, index)), []).append(outcome.labels[index])
     sentences = list[str]()
     for (result, but), labels in alike.items():
         wording = result.value[-1 if sentences else 0]
@@ -173,42 +140,10 @@ def _best_of(outcome: Outcome, cutting: Sequence[int]) -> int | None:
     return None if is_about_equal(second, least) else best
 
 
-def _result(outcome: Outcome, index: int) -> _Result:
-    """Judge one run. Unserved jobs come first, because they skew the times."""
-    if more_unserved := outcome.runs[index].whole.unserved - outcome.runs[0].whole.unserved:
-        return _Result.SERVES_FEWER if more_unserved > 0 else _Result.SERVES_MORE
-    before, after = outcome.pair(index).values(outcome.headline.mean)
-    if before is None or after is None:
-        return _Result.UNKNOWN
-    if outcome.seed_count:
-        results = {"better": _Result.CUTS, "worse": _Result.RAISES, "other": _Result.CUTS_BY_SERVING_FEWER}
-        return results.get(outcome.clear_change(index, outcome.headline.mean) or "", _Result.UNCLEAR)
-    if is_about_equal(before, after):
-        return _Result.SAME
-    return _Result.CUTS if after < before else _Result.RAISES
-
-
-def _but(outcome: Outcome, rows: RowChanges, index: int) -> str:
-    """Return the end of a sentence that names the harm which a run does, or ''."""
-    harms = [*_unserved_harm(outcome, index), *_lost_work_harm(outcome, index), *_row_harm(rows, index)]
-    if harms and len(outcome.changed_runs) > MOST_RUNS_NAMED:  # or each run would need a sentence of its own
-        return ", but some jobs are worse off"
-    return f", but {joined(harms)}" if harms else ""
-
-
-# --- the harm that a run does, as a list of at most one clause --------------------------------------------------------
-
-
-def _unserved_harm(outcome: Outcome, index: int) -> list[str]:
-    count = outcome.pair(index).newly_unserved
-    return [f"{counted(count, 'job')} {'is' if count == 1 else 'are'} no longer served"] if count else []
-
-
-def _lost_work_harm(outcome: Outcome, index: int) -> list[str]:
-    hours = more_lost(outcome, index)
-    is_notable = hours > NEGLIGIBLE_PART * (outcome.runs[0].metric(LOST_WORK) or 0)
-    return [f"jobs lose {hours_text(hours)} more GPU hours of work"] if is_notable else []
-
-
-def _row_harm(rows: RowChanges, index: int) -> list[str]:
-    return [loss] if (loss := rows.worst_loss(index)) else []
+def _but(outcome: Outcome, prices: Prices, index: int) -> str:
+    """Return the end of a sentence that names the prices of a run's result, or ''."""
+    if not (text := prices.text(index)):
+        return ""
+    if len(outcome.changed_runs) > MOST_RUNS_NAMED:  # or each run would need a sentence of its own
+        return f", but some jobs are {'better' if result_of(outcome, index).is_bad_news else 'worse'} off"
+    return f", but {text}"

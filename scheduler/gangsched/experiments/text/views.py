@@ -65,7 +65,8 @@ def as_text(shown: Shown, width: int, *, wide: bool) -> str:
     if not wide:  # the verdict has the evidence for a single goal, and the table says which are met
         goals = [line for line in goals if isinstance(line, Missed) and len(goals) > 1]
     hints = " ".join([*legend(table, cells), *([] if wide else ["-o wide shows every figure."])])
-    notes = [hints, *goals, *queue_lines(outcome), *words.losers, *shown.most_wanted, *words.doubts]
+    losers = [line for line in words.losers if wide or line not in words.repeats]
+    notes = [hints, *goals, *queue_lines(outcome), *losers, *shown.most_wanted, *words.doubts]
     line_length = min(width, _LONGEST_LINE)
     parts = [
         _wrapped([*words.verdict, words.meaning, words.scope], line_length),

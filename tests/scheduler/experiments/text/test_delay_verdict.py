@@ -31,7 +31,7 @@ def test_redone_work_turns_the_verdict():
     lines = lines_of(result.text())
     assert result.finding["metric"] == "delay_mean"
     assert lines[0] == "In this one replay, drf+Reclaim raises the mean delay against drf."
-    assert lines[1].startswith("Delay is how much later a job finishes")
+    assert lines[1].startswith("Delay is time queued, plus redone work, plus time below full size")
     assert lines[5:12] == [
         "delay, mean 3 20m 1h 3m",
         "change +217%",
