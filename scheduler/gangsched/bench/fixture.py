@@ -1,4 +1,4 @@
-"""Runs trials under pytest-benchmark, with a new engine for every round."""
+"""Runs trials under pytest-benchmark, with a new engine or a new fork for every round."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 
 from gangsched.api import Engine, Source
-from gangsched.bench.applied import AppliedTrial
+from gangsched.bench.applied import AppliedTrial, DrivenTrial
 from gangsched.bench.case import Case
 from gangsched.bench.cases import find
 from gangsched.bench.measure import measure_plugins
@@ -35,15 +35,22 @@ An estimate from the round's progress alone could be too low, because the remain
 
 def benchmark_engine(
     benchmark: Any,
-    *sources: Source,
+    *sources: Source | Callable[[Engine], object],
     case: str | None = None,
     rounds: int = 5,
     limit: float = 10.0,
     by_plugin: bool = False,
     warmup: bool = False,
+    start: Engine | None = None,
     **options: Any,
 ) -> Outcome:
-    """Time the pending pods of ``sources``, or of a built-in ``case``, on ``Engine(**options)``."""
+    """Time the pending pods of ``sources``, or of a built-in ``case``, on ``Engine(**options)``.
+
+    With ``start``, each round begins on a fork of that engine, and ``sources`` may be one function that drives it.
+    """
+    drive = next(filter(callable, sources), None)
+    if start is not None or drive is not None:
+        _check_start(start, sources, [*options, *(["case"] if case else [])])
     if bool(sources) == (case is not None):
         raise GangschedError("gangsched_benchmark takes either manifests or case=, such as case='Churn'")
     workload = None if case is None else _workload(case)
@@ -55,16 +62,42 @@ def benchmark_engine(
     plugins = plugins_by_round(plugin_sources(options.pop("plugins", ())), last_timed_round)
 
     def new_trial(timer: PluginTimer | None = None) -> PhasedTrial:
-        new_engine = Engine if timer is None else timer.engine
-        engine = new_engine(plugins=next(plugins), **options)
+        if start is None:
+            engine = (Engine if timer is None else timer.engine)(plugins=next(plugins), **options)
+        else:
+            engine = _fork(start, timer)
         if timer is not None and engine.config.volcano is not None:
             warnings.warn("by_plugin=True does not measure Volcano's session plugins.", GangschedWarning, stacklevel=5)
-        return AppliedTrial(engine, given, timer) if workload is None else trial_of_workload(engine, workload, timer)
+        if workload is not None:
+            return trial_of_workload(engine, workload, timer)
+        if drive is not None:
+            return DrivenTrial(engine, drive, timer)
+        return AppliedTrial(engine, given, timer, is_fork=start is not None)
 
     outcome = benchmark_trials(benchmark, new_trial, rounds, limit, warmup_rounds)
     if by_plugin:
         _store_times_by_plugin(benchmark, new_trial, limit)
     return outcome
+
+
+def _check_start(start: object, sources: Sequence[object], others: Sequence[str]) -> None:
+    """Raise GangschedError unless ``start`` is an engine, with objects or one function, and no ``others`` are given."""
+    if not isinstance(start, Engine):
+        given = "a function needs an engine to drive" if start is None else f"found a {type(start).__name__}"
+        raise GangschedError(f"start: {given}; pass an Engine, such as start=engine_at(trace, '5d')")
+    if others:
+        raise GangschedError(
+            f"start: a fork keeps the cluster and the options of its engine, so {others[0]}= cannot apply; "
+            "leave it out, and build the engine as you need it"
+        )
+    if not sources or (len(sources) > 1 and any(map(callable, sources))):
+        raise GangschedError("start: give either the objects that arrive, or one function that receives the fork")
+
+
+def _fork(start: Engine, timer: PluginTimer | None) -> Engine:
+    fork = start.fork() if timer is None else timer.fork(start)
+    fork.api_server.forget_evictions()  # the outcome lists only the victims of its round
+    return fork
 
 
 def _store_times_by_plugin(benchmark: Any, new_trial: Callable[..., Trial], limit: float) -> None:

@@ -61,8 +61,9 @@ class PhasedTrial:
     """Runs the leading untimed phases when it is built, and the rest in ``run``.
 
     Figures are per pod of ``measured``, tried or not, so that equal work has an equal divisor under every policy. With
-    ``only_attempted``, or if the limit stops the run, they count only those that a timed phase attempted. A ``timer``
-    must be the one that made ``engine``.
+    ``only_attempted``, or if the limit stops the run, they count only those that a timed phase attempted. With
+    ``every_attempted``, they count each pod that a timed phase attempted, measured or not. A ``timer`` must be the one
+    that made ``engine``.
     """
 
     def __init__(
@@ -73,9 +74,10 @@ class PhasedTrial:
         timer: PluginTimer | None = None,
         *,
         only_attempted: bool = False,
+        every_attempted: bool = False,
     ) -> None:
         self._timer = timer
-        self._only_attempted = only_attempted
+        self._only_attempted, self._every_attempted = only_attempted or every_attempted, every_attempted
         self.engine = engine
         self._measured = measured
         self._group_of = {pod.key: pod.group_key for phase in phases for pod in phase.add if isinstance(pod, Pod)}
@@ -100,7 +102,7 @@ class PhasedTrial:
         def count(report: CycleReport) -> None:
             now = time.perf_counter()
             if timed:
-                attempted.update(self._measured.intersection(report.pods))
+                attempted.update(self._counted_pods(report))
                 cycle_seconds.append(now - self._cycle_start)
             self._cycle_start = now
             if attempted and now > end:
@@ -130,7 +132,7 @@ class PhasedTrial:
         counted = self._measured if complete and not self._only_attempted else attempted
         pods = len(counted)
         finished = pods if complete else max(1, pods - self._nominated(attempted))
-        progress = 1.0 if complete else finished / len(self._measured)
+        progress = 1.0 if complete else finished / len(self._measured | attempted)
         groups = {self._group_of.get(key) for key in counted} - {None}
         return Outcome(
             pods,
@@ -143,6 +145,15 @@ class PhasedTrial:
             cycle_seconds=cycle_seconds,
             evicted=self.engine.evicted,
         )
+
+    def _counted_pods(self, report: CycleReport) -> Iterable[str]:
+        """Return the keys of the cycle's pods that the figures count, and note the groups of unknown ones."""
+        if not self._every_attempted:
+            return self._measured.intersection(report.pods)
+        for key in report.pods:
+            if key not in self._group_of and (pod := self.engine.core.pod(key)) is not None:
+                self._group_of[key] = pod.group_key
+        return report.pods
 
     def _what_holds_pods(self) -> str:
         """Return a clause that says why the first pod that is held back was not tried, or ''."""

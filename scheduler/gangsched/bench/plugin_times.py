@@ -67,7 +67,7 @@ class _Total:
 class PluginTimer:
     """Adds up the CPU time of each plugin at each extension point, while ``is_on`` is True.
 
-    Only plugins that were built through this timer's ``registry`` or ``engine`` method are timed.
+    Only plugins that were built through this timer's ``registry``, ``engine`` or ``fork`` method are timed.
     """
 
     def __init__(self) -> None:
@@ -95,6 +95,16 @@ class PluginTimer:
                     timer._time_controller(controller)
 
         return TimedEngine(*arguments, **options)
+
+    def fork(self, engine: Engine) -> Engine:
+        """Return a fork of ``engine`` with timed plugins and controllers."""
+        fork = engine.fork()
+        fork.registry = self.registry(fork.registry)
+        fork.reconfigure(fork.config)  # this builds the plugins again
+        for controller in fork.lifecycle.controllers:
+            if isinstance(controller, UserController):
+                self._time_controller(controller)
+        return fork
 
     def _time_controller(self, controller: UserController) -> None:
         """Give each of the controller's methods a row, such as ``Reconcile``."""

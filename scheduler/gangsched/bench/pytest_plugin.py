@@ -5,8 +5,11 @@ pytest loads this module in every run, so it imports the engine only on use.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import sys
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from importlib.machinery import ModuleSpec
+from types import ModuleType
 from typing import Any
 
 import pytest
@@ -14,6 +17,7 @@ import pytest
 _Rows = dict[str, list[dict[str, Any]]]
 """The times by plugin of each test, by its node ID."""
 
+_PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
 _MEASURED = pytest.StashKey[_Rows]()
 _SAVED = pytest.StashKey[_Rows]()
 _CYCLES = pytest.StashKey[dict[str, str]]()
@@ -23,12 +27,42 @@ _CYCLE_LINE = (
 )
 
 
+class _PlainImports:
+    """An import finder that finds gangsched's modules as Python would without pytest.
+
+    pytest rewrites the asserts in every module of a distribution that has a plugin. For the engine's hundreds of
+    modules that takes seconds, and pytest has no setting that exempts a package.
+    """
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+        if name.partition(".")[0] not in _PACKAGES:
+            return None
+        later = sys.meta_path[sys.meta_path.index(self) + 1 :]
+        finders = (each for each in later if not type(each).__module__.startswith("_pytest."))
+        specs = (each.find_spec(name, path, target) for each in finders if hasattr(each, "find_spec"))
+        return next(filter(None, specs), None)
+
+
+@pytest.hookimpl(tryfirst=True)  # a conftest.py may import the engine
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Keep pytest from recompiling the engine during this run."""
+    finder = _PlainImports()
+    sys.meta_path.insert(0, finder)
+
+    def remove() -> None:
+        if finder in sys.meta_path:  # a test may have replaced the list
+            sys.meta_path.remove(finder)
+
+    early_config.add_cleanup(remove)
+
+
 @pytest.fixture
 def gangsched_benchmark(request: pytest.FixtureRequest) -> Iterator[Callable[..., Any]]:
     """Benchmark scheduling: ``gangsched_benchmark(*manifests, case=None, rounds=…, limit=10, **engine_options)``.
 
     Without ``rounds``, it runs ``--benchmark-min-rounds`` rounds. With ``by_plugin=True``, one more round measures the
-    CPU time of each plugin.
+    CPU time of each plugin. With ``start=engine``, each round begins on a fork of that engine, and times the arrival of
+    the manifests, or one function that receives the fork.
     """
     from gangsched.bench.fixture import benchmark_engine
 
