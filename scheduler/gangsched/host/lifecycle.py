@@ -33,6 +33,8 @@ from gangsched.host.observer import Observer, Observers
 from gangsched.host.options import HostOptions, Routing
 from gangsched.host.time.clock import Clock, Departure
 from gangsched.manifests import Decoder
+from gangsched.manifests.dumps.facts import Facts, has_server_uid
+from gangsched.manifests.dumps.present import running_since, shift_of_dump
 from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM, WANTED_QUEUE, time_to_stop_of
 from gangsched.manifests.workloads.idle_fields import idle_at_termination
 from gangsched.manifests.workloads.job.status import Ending
@@ -84,7 +86,7 @@ class Lifecycle:
         """The controllers are among them."""
         self.records = JobRecords(self.jobs, self.observers)
         self.victims = Victims(self.jobs, self.workloads, self.records)
-        self.clock = Clock(host.core, self.records)
+        self.clock = Clock(host.core, self.records, self._start_of)
         self.has_work = False
         """Whether ``reconcile`` has anything to look at."""
         self.is_busy = False
@@ -100,6 +102,7 @@ class Lifecycle:
         self._last_actor: Controller | None = None
         self._routing: Routing | None = None
         self._grace, self._stops_as_recorded = 0, False
+        self._is_history, self._has_date = False, True
         host.on_victim = self._note_victim
         host.on_carried_out = self._note_decisions
         host.core.world.on_pod_left.append(self._note_pod_left)
@@ -119,18 +122,38 @@ class Lifecycle:
         clock.checkpoint, clock.slowdowns = options.checkpoint, dict(options.slowdowns)
         self._core.speeds = options.speeds
         self.admission.is_exempt = self.workloads.is_listed if options.listed_pods_exist else None
-        self._routing, self._grace = options.routing, options.grace
+        self._routing, self._is_history, self._has_date = options.routing, options.is_history, bool(options.start)
         if options.tie_seed is not None:
             self._core.world.draw_ties(options.tie_seed)
-        self._stops_as_recorded = options.stops_as_recorded
-        if options.grace or options.stops_as_recorded:
-            self._host.evict = self._terminate
+        self._set_grace(options.grace, options.stops_as_recorded)
         self.start_clock([*self._core.world.pods.values(), *self.admission.held.values()])
+
+    def _set_grace(self, grace: int, stops_as_recorded: bool) -> None:
+        self._grace, self._stops_as_recorded = grace, stops_as_recorded
+        if grace or stops_as_recorded:
+            self._host.evict = self._terminate
+
+    @property
+    def has_users_evict(self) -> bool:
+        """Whether the user has replaced the host's ``evict``."""
+        return self._host.evict not in (self._host.delete_victim, self._terminate)
 
     def start_clock(self, pods: Iterable[Pod], start_of: Callable[[Pod], int] | None = None) -> None:
         """Keep the records of jobs from now on, and end work by its duration."""
         self.records.switch_on()
         self.clock.switch_on(pods, start_of)
+
+    def _start_of(self, pod: Pod) -> int:
+        """Return when a pod that already has a node began its work.
+
+        A history's reader has set each duration to the time left. In a trace without a start, a cluster's dates
+        have no relation to the clock. In both cases the work begins now.
+        """
+        now, facts = self._core.now, Facts(self._decoder.context.facts)
+        is_dumped = has_server_uid(pod) and pod.key not in self._host.bindings
+        if self._is_history or (is_dumped and not self._has_date):
+            return now
+        return running_since(pod, now, shift_of_dump(facts, (), now) if is_dumped and facts.read_at is not None else 0)
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
@@ -180,7 +203,7 @@ class Lifecycle:
         if is_timed and known is None:
             self.clock.add(pod)
         elif is_timed and pod.node_name:
-            self.clock.started(pod)
+            self.clock.found_running(pod)
 
     def _with_time_left(self, known: Pod, updated: Pod) -> Pod:
         """Pass an updated pod to the clock.
@@ -365,7 +388,8 @@ class Lifecycle:
         """Mark the victim as being deleted. It runs on for the grace period."""
         if (victim := self._core.pod(evict.pod)) is None:
             return
-        if not (grace := time_to_stop_of(victim) if self._stops_as_recorded else self._grace):
+        grace = time_to_stop_of(victim) if self._stops_as_recorded else self._grace
+        if not (grace and self.clock.enabled):  # without the clock, the victim would never leave
             self._host.delete_victim(evict)
             return
         end = self._core.now + grace  # the API server shows the end of the grace period
@@ -627,6 +651,7 @@ class Lifecycle:
         return {
             "quotas": self.admission.is_exempt is None,
             "routing": None if self._routing is None else tuple(self._routing),
+            "grace": (self._grace, self._stops_as_recorded),
             "victims": self.victims.export_state(),
             "clock": self.clock.export_state(),
             "records": self.records.export_state(),
@@ -644,6 +669,7 @@ class Lifecycle:
         else:
             self.admission.is_exempt = None if state["quotas"] else self.workloads.is_listed
             self._routing = Routing(*state["routing"]) if state.get("routing") else None
+            self._set_grace(*state.get("grace", (0, False)))
             self.victims.restore_state(state["victims"])
             self.clock.restore_state(state["clock"])
             self.loops.restore_state(state["loops"])

@@ -15,7 +15,7 @@ from gangsched.host.observer import Observer
 from gangsched.host.time.playback import Playback
 from gangsched.host.user_controllers.adapter import MOST_TIMERS
 from gangsched.manifests.dumps.facts import has_server_uid
-from gangsched.manifests.dumps.present import shift_of_dump
+from gangsched.manifests.dumps.present import running_since, shift_of_dump
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.keys import keys_of, workload_key
@@ -132,10 +132,7 @@ class _Ends:
         return FOREVER if length == FOREVER else start + length
 
     def start_of(self, pod: Pod) -> int:
-        start = pod.status.start_time
-        if start is None:
-            return self._now
-        return start + self._shift if start and self._is_dumped(pod) else start
+        return running_since(pod, self._now, self._shift if self._is_dumped(pod) else 0)
 
     def _is_dumped(self, pod: Pod) -> bool:
         """Whether a cluster has bound the pod, so that its times are the dump's."""

@@ -6,6 +6,8 @@ duration has a timer of its own, which runs at the speed of the slowest node tha
 
 Work is *interrupted*, and loses its progress, if a running pod stops and those that run on are below the minimum.
 A job that lacks its minimum for another reason, such as a raised one, only pauses.
+
+Work that the clock first sees on its nodes, as in a dump, has progressed since the start of its last pod.
 """
 
 from __future__ import annotations
@@ -101,8 +103,9 @@ class Clock:
     ``settle`` then computes the new end times, before time moves.
     """
 
-    def __init__(self, core: Scheduler, records: JobRecords) -> None:
-        self._core, self._forest, self._records = core, core.world.forest, records
+    def __init__(self, core: Scheduler, records: JobRecords, start_of: Callable[[Pod], int]) -> None:
+        """``start_of`` says when a pod that already has a node began to run."""
+        self._core, self._forest, self._records, self._start_of = core, core.world.forest, records, start_of
         core.world.job_progress = self.progress_of
         self.enabled = False
         self.resumes = False
@@ -116,34 +119,28 @@ class Clock:
         self._work_of: dict[str, Work] = {}  # by the key of each member
         self._changed: dict[Work, None] = {}
         self._broken: dict[Work, None] = {}  # the work that has a `broken_at`
+        self._ran_before: set[Work] = set()  # the changed work that has gained a pod with an earlier start
         self._failed_parts: dict[str, list[str]] = {}  # the keys of the members that failed with each workload
         # A heap of (end time, key in `_works`, ''). The end of a grace period is (time, victim's key, victim's uid).
         self._due: list[tuple[int, str, str]] = []
 
     def switch_on(self, pods: Iterable[Pod] = (), start_of: Callable[[Pod], int] | None = None) -> None:
-        """Start the clock with these pods. ``start_of`` gives the start time of a bound pod, which defaults to now."""
+        """Start the clock with these pods. For them, ``start_of`` takes the place of the constructor's."""
         if self.enabled:
             return
         self.enabled = True
-        latest_start: dict[Work, int] = {}
         for pod in pods:
-            self.add(pod)
-            if start_of is not None and pod.node_name and (work := self._work_of.get(pod.key)) is not None:
-                latest_start[work] = max(start_of(pod), latest_start.get(work, -FOREVER))
-        self.settle()
-        for work, start in latest_start.items():
-            work.since = min(start, work.since)
-            self._changed[work] = None
+            self.add(pod, start_of)
         self.settle()
 
     def switch_off(self) -> None:
         self.enabled = False
         self._works, self._work_of, self._changed, self._broken, self._due = {}, {}, {}, {}, []
-        self._failed_parts = {}
+        self._failed_parts, self._ran_before = {}, set()
 
     # --- pods ---------------------------------------------------------------------------------------------------------
 
-    def add(self, pod: Pod) -> None:
+    def add(self, pod: Pod, start_of: Callable[[Pod], int] | None = None) -> None:
         """Register a new pod, or a waiting pod whose annotations have changed."""
         work = self._job_work(pod) or self._own_work(pod)
         if work is not self._work_of.get(pod.key):
@@ -154,7 +151,7 @@ class Clock:
             if work.running:  # work that waits has no rate to correct
                 self._changed[work] = None
         if pod.node_name:
-            self.started(pod)
+            self.found_running(pod, start_of)
 
     def _job_work(self, pod: Pod) -> Work | None:
         key = None if pod.group_key is None else self._forest.root(pod.group_key)
@@ -180,6 +177,15 @@ class Clock:
             self._changed[work] = None
         if work is None or work.root is None:
             self.recount_job_of(pod.group_key)
+
+    def found_running(self, pod: Pod, start_of: Callable[[Pod], int] | None = None) -> None:
+        """Like ``started``, for a pod that was applied with a node, and so may have started earlier."""
+        work = self._work_of.get(pod.key)
+        if work is not None and pod.key not in work.running:
+            if (start := (start_of or self._start_of)(pod)) < self._core.now:
+                work.running[pod.key] = start
+                self._ran_before.add(work)
+        self.started(pod)
 
     def stopped(self, key: str) -> None:
         """The pod leaves its node before its work is done."""
@@ -333,10 +339,19 @@ class Clock:
             progress_lost = self._interrupt(work) if work.began is not None and self._is_interrupted(work) else 0
             if work.rate[0]:
                 work.began = now if work.began is None else work.began
+                if work in self._ran_before:
+                    self._count_earlier_progress(work)
                 self._plan_end(work, now + work.time_left())
             else:
                 work.end = None
             self._tell(work, progress_lost)
+        self._ran_before.clear()
+
+    def _count_earlier_progress(self, work: Work) -> None:
+        """If the work begins in this instant, count the time since its last pod started, at its present rate."""
+        elapsed = self._core.now - max(work.running.values())
+        if elapsed and work.began == self._core.now:
+            work.done = elapsed * work.rate[0] // work.rate[1]
 
     def end_instant(self) -> None:
         """Settle, and interrupt the broken work, so that the listeners hear of its loss before time moves.

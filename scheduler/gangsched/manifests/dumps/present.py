@@ -118,6 +118,17 @@ def shift_of_dump(facts: Facts, pods: Iterable[Pod], now: int) -> int:
     return 0 if newest is None else (now if facts.read_at is None else facts.read_at) - newest
 
 
+def running_since(pod: Pod, now: int, shift: int) -> int:
+    """Return the engine time at which a bound pod began its work: its ``startTime``, or else ``now``.
+
+    ``shift`` is that of ``shift_of_dump`` if the pod's times are a dump's, and otherwise 0.
+    """
+    start = pod.status.start_time
+    if start is None:
+        return now
+    return start + shift if start else start  # a time of 0 was never dated
+
+
 def _is_of_job(context: Context, manifest: Raw) -> bool:
     kind = text_at(manifest, "kind")
     return kind in ("Pod", "PodGroup", "CompositePodGroup", "Workload") or context.kinds.expands(manifest)
