@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from gangsched.host.loops import EvictionLoop
     from gangsched.host.view import ClusterView, GroupView, JobView, NodeView
     from gangsched.replay.options import ReplayOptions
-    from gangsched.replay.run import Replay, replay_trace
+    from gangsched.replay.run import Replay, engine_at, replay_trace
     from gangsched.whatif.result import WhatIf
     from gangsched_framework.errors import ConfigurationError, GangschedError, GangschedWarning, InputError, PluginError
 
@@ -72,6 +72,7 @@ __all__ = [
     "WhatIf",
     "compare",
     "default_config",
+    "engine_at",
     "load_config",
     "replay_trace",
     "sweep",
@@ -100,7 +101,7 @@ _NAMES_BY_MODULE = {
     "gangsched.host.loops": ("EvictionLoop",),
     "gangsched.host.view": ("ClusterView", "GroupView", "JobView", "NodeView"),
     "gangsched.replay.options": ("ReplayOptions",),
-    "gangsched.replay.run": ("Replay", "replay_trace"),
+    "gangsched.replay.run": ("Replay", "engine_at", "replay_trace"),
     "gangsched.whatif.result": ("WhatIf",),
     "gangsched_framework.errors": (
         "ConfigurationError",

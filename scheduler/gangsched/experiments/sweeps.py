@@ -27,7 +27,15 @@ from gangsched.experiments.judging.goals import Goal, check_baseline, parse_goal
 from gangsched.experiments.judging.queue_changes import check_runs
 from gangsched.experiments.judging.removed_objects import identity_of, with_removed_objects
 from gangsched.experiments.running.grid import Point, by_name, grid
-from gangsched.experiments.running.inputs import Packed, Packer, code_digest, installed_plugins, rereadable
+from gangsched.experiments.running.inputs import (
+    Packed,
+    Packer,
+    code_digest,
+    installed_plugins,
+    rereadable,
+    with_distinct_files,
+    with_own_plugins,
+)
 from gangsched.experiments.running.policies import Policies, named_policies
 from gangsched.experiments.running.preview import Preview, check_fleets, check_outage_tables
 from gangsched.experiments.running.progress import Countdown, is_watched
@@ -45,6 +53,7 @@ from gangsched.replay.queues import ONLY_UNDER_KUEUE
 from gangsched.replay.results.causes.model import Cause
 from gangsched.replay.results.causes.text import total_of
 from gangsched.replay.results.tables import Row
+from gangsched.replay.run import check_files
 from gangsched_framework.errors import GangschedError
 
 _NOTABLE_SHARE = 0.05
@@ -300,6 +309,9 @@ def _packed_runs(points: list[Point], by: str | None, *, is_check: bool) -> tupl
         columns = _columns(every, by)
         check_fleets(every)
         check_outage_tables(every)
+        changed = [options for options in completed if options.at]
+        for index in with_distinct_files(changed):
+            check_files(with_own_plugins(changed[index]))
     return list(map(_Run, (point.labels for point in points), packed, columns, checks)), packer.blobs
 
 

@@ -12,12 +12,13 @@ from typing import Any, Literal, Self, TypedDict, TypeVar, cast, get_args
 import numpy as np
 from attrs import evolve, field, fields, fields_dict, frozen
 
-from gangsched.api import Engine
+from gangsched.api import Engine, Source
 from gangsched.config import SchedulerConfig
 from gangsched.config.model import Values
 from gangsched.config.plugin_arguments import PluginArguments, argument_texts
 from gangsched.config.plugin_loading import PluginSource
 from gangsched.documents.errors import closest, found, invalid, not_one_of, printable
+from gangsched.host.server.sources import flat
 from gangsched.manifests.reading.context import OperatorGangs
 from gangsched.notes import Note, print_note
 from gangsched.replay.option_row import CHECKING, CLUSTER, READING, RESULTS, SCHEDULING, STUDIES, TIME, OptionRow, row
@@ -27,6 +28,7 @@ from gangsched.traces.cluster import by_model
 from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
 from gangsched.traces.times import parse_seconds, parse_span
+from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import InputError, is_timedelta, on_one_line
 from gangsched_framework.objects import Pool, Queue
 
@@ -34,6 +36,8 @@ File = str | os.PathLike[str]
 Config = File | Mapping[str, Any] | Sequence[File | Mapping[str, Any]] | SchedulerConfig | None
 PoolSource = File | Mapping[str, Any] | Pool
 Time = float | str | timedelta
+Change = Source | Callable[[Engine], object]
+At = Mapping[Any, Change | Iterable[Change]] | str | Sequence[str] | None
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 MOST_SLOWDOWN = 1000
@@ -60,6 +64,34 @@ def _object_keys(given: str | Iterable[str] | None) -> tuple[str, ...]:
             expected = f"LocalQueue/NAMESPACE/NAME, or KIND/default/NAME for {', '.join(REMOVABLE_KINDS[1:])}"
             raise found(repr(key), expected, "--removed-objects")
     return keys
+
+
+def timed_changes(*given: At) -> dict[str, tuple[Any, ...]]:
+    """Merge values of ``at`` into the changes of each time, the earliest first. Raises InputError.
+
+    Each time is text, as it was first written, so that the result is itself a valid value of ``at``.
+    """
+    texts: dict[int, str] = {}
+    changes: dict[int, list[Any]] = {}
+    for value in given:
+        for when, change in value.items() if isinstance(value, Mapping) else map(_time_and_file, flat([value or ()])):
+            time = nanoseconds(when, "--at")
+            texts.setdefault(time, when if isinstance(when, str) else go_duration(time))
+            changes.setdefault(time, []).extend(flat([change]))
+    return {texts[time]: tuple(changes[time]) for time in sorted(changes)}
+
+
+def _time_and_file(text: object) -> tuple[str, str]:
+    if not isinstance(text, str):
+        raise found(f"a {type(text).__name__}", 'a dict of changes by time, such as {"5d": "node.yaml"}', "at")
+    time, _, file = text.partition("=")
+    if not (time and file):
+        raise found(repr(text), "TIME=FILE, such as 5d=node.yaml", "--at")
+    return time, file
+
+
+def _at(given: At) -> At:
+    return timed_changes(given) or None
 
 
 @frozen(kw_only=True)
@@ -341,6 +373,22 @@ class ReplayOptions:
         ),
     )
     """Stop the replay at this time of the trace."""
+    at: At = field(
+        default=None,
+        converter=_at,
+        metadata=row(
+            TIME,
+            "several",
+            "TIME=FILE",
+            "Apply the manifests in FILE at this time of the trace, such as 5d=node.yaml. May be repeated.",
+            reads_files=True,
+            varied=True,
+        ),
+    )
+    """Changes by time, such as ``{"5d": "node.yaml"}``. Each applies after the cycles of its instant.
+
+    A change is what ``Engine.apply`` takes, a function that receives the engine, or a list of those.
+    """
     evicted: Fate | None = field(
         default=None,
         metadata=row(
@@ -410,7 +458,10 @@ class ReplayOptions:
     on_start: Callable[[Engine], None] | None = None
     """A function that receives the engine before the first event. What it applies counts as part of the replay."""
     on_instant: Callable[[Player], None] | None = None
-    """A function that receives the player after each instant. A change to ``player.engine`` applies in that instant."""
+    """A function that receives the player after each instant. A change to ``player.engine`` applies in that instant.
+
+    Hours may pass between two instants, so use ``at`` to act at a time of your choice.
+    """
 
     def __new__(cls, **keywords: Any) -> Self:
         _require_known(keywords)
@@ -515,6 +566,7 @@ class ReplayKeywords(TypedDict, total=False):
     logging: bool
     idle: bool
     until: Time | None
+    at: At
     evicted: Fate | None
     restart_cost: Time
     grace: Time | None

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from itertools import groupby
 from typing import Any
 
 from gangsched.config.plugin_loading import plugin_sources
-from gangsched.replay.options import ROWS, ReplayOptions, nanoseconds, slowdowns
+from gangsched.replay.options import ROWS, At, ReplayOptions, nanoseconds, slowdowns, timed_changes
 from gangsched.replay.playing.evictions import Fate
 from gangsched.traces.cluster.by_model import is_inline, parts_of
 from gangsched.traces.times import seconds
 
-_IN_OTHER_FORMS = ("seed", "until", "grace", "restart_cost", "slowdown", "pool")
+_IN_OTHER_FORMS = ("seed", "until", "grace", "restart_cost", "slowdown", "pool", "at")
 """run.json has these under other keys, or in a form of their own."""
 
 
@@ -31,7 +32,22 @@ def recorded(options: ReplayOptions, trace: str, evicted: Fate) -> dict[str, Any
     if options.pool is not None:
         pools = options.pool if isinstance(options.pool, list | tuple) else [options.pool]
         further["pool"] = [*map(path_of, pools)]
+    if options.at:
+        further["at"] = at_as_flags(options.at)
     return always | further
+
+
+def at_as_flags(at: At) -> list[str]:
+    """Return each change as ``TIME=FILE``. In place of a file there may be ``<function>`` or ``<objects>``."""
+    return [
+        f"{time}={name}"
+        for time, changes in timed_changes(at).items()
+        for name, _ in groupby(path_of(each) or ("<function>" if callable(each) else "<objects>") for each in changes)
+    ]
+
+
+def files_of_at(options: ReplayOptions) -> list[str]:
+    return [path for changes in timed_changes(options.at).values() for path in map(path_of, changes) if path]
 
 
 def _always_recorded(options: ReplayOptions, trace: str, evicted: Fate) -> dict[str, Any]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
@@ -114,7 +115,7 @@ def _name_of(target: Target) -> str:
     name = name_of_client_object(target) or target
     if not isinstance(name, str):
         raise GangschedError(f'why: expected a name such as "podgroup/train", not a {type(name).__name__}')
-    return name
+    return re.sub(r"#\d+$", "", name)  # a replay's id of a job has a number if an earlier job had the same name
 
 
 def _one_job(given: Cluster, text: str, namespace: str | None, on_cause: _OnCause | None) -> Answer:

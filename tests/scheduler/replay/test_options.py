@@ -68,6 +68,7 @@ EXAMPLES = {
     "feature_gates": "CompositePodGroup=false",
     "group_scheduling": "preCheck=false",
     "until": "1h",
+    "at": "1m=queues.yaml",
     "evicted": "resume",
     "restart_cost": "1s",
     "grace": "1s",

@@ -25,6 +25,7 @@ from gangsched.experiments.text.tables import Cells, Missed, cause_cells, goal_l
 from gangsched.experiments.text.views import Shown, legend
 from gangsched.extras import missing_extra
 from gangsched.replay.options import DEFAULTS, ROWS, flag_of
+from gangsched.replay.recorded_options import at_as_flags
 from gangsched.replay.results.causes.model import MEANINGS
 from gangsched.replay.run import File
 
@@ -242,6 +243,8 @@ def replay_command(options: Options) -> str:
         flag, value = flag_of(name), options.get(name)
         if isinstance(value, Mapping) and ROWS[name].takes in ("assignments", "by model"):
             value = ",".join(f"{key}={_word(each)}" for key, each in value.items())
+        elif isinstance(value, Mapping) and name == "at":
+            value = at_as_flags(value)
         several = isinstance(value, list | tuple) and all(isinstance(each, str | os.PathLike) for each in value)
         for each in listed(value) if several or name in ("config", "plugins") else [value]:
             is_table = getattr(each, "ndim", 0) > 0  # comparing a DataFrame or an array gives no single answer

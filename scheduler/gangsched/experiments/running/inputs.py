@@ -27,7 +27,7 @@ from gangsched.experiments.running.libraries import is_library, loaders_in
 from gangsched.experiments.running.policies import Options, listed
 from gangsched.extras import PACKAGES, missing_extra
 from gangsched.manifests.reading.sources import STDIN, is_pipe, standard_input
-from gangsched.replay.options import FILES, TIMES, ReplayOptions, nanoseconds
+from gangsched.replay.options import FILES, TIMES, ReplayOptions, nanoseconds, timed_changes
 from gangsched.traces.cluster import pool_option
 from gangsched.traces.cluster.by_model import is_inline
 from gangsched.traces.cluster.node_list import files_in
@@ -49,7 +49,10 @@ def is_path(value: object) -> bool:
 def _map_files(options: ReplayOptions, change: Callable[[str, Any], Any]) -> ReplayOptions:
     changed: Options = {}
     for name in FILES:
-        if (value := getattr(options, name)) is not None:
+        if name == "at":
+            timed = timed_changes(options.at).items()
+            changed[name] = {time: [change(name, each) for each in changes] for time, changes in timed}
+        elif (value := getattr(options, name)) is not None:
             is_list = isinstance(value, list | tuple)
             several = is_list and (
                 name in ("config", "pool") or (name in ("nodes", "speed") and all(map(is_path, value)))
@@ -89,6 +92,7 @@ def with_distinct_files(runs: Sequence[ReplayOptions]) -> list[int]:
         paths = [(name, each) for name, value in values for each in listed(value) if is_path(each)]
         files = [(name, each) for name, each in paths if name not in ("nodes", "pool") or os.path.exists(each)]
         files += [("plugins", each) for each in plugin_sources(options.plugins) if isinstance(each, str)]
+        files += [("at", repr(options.at))] if options.at else []
         if files:
             firsts.setdefault((options.policy, *files), index)  # the preset decides which kinds a file may hold
     return list(firsts.values())
@@ -216,6 +220,11 @@ class Packer:
         uncovered = (
             *(f"the state of an instance of {type(each).__name__}" for each in instances.values()),
             *(f"the package of {each}" for each in installed if not self._is_library(each.rpartition(":")[0])),
+            *(
+                f"the function at {time}"
+                for time, each in timed_changes(options.at).items()
+                if any(map(callable, each))
+            ),
             *(code for file in files for code in self._uncovered.get(file, ())),
         )
         return Packed(text, tuple(files), origins, self._code(*installed), instances, uncovered)

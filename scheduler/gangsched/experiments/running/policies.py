@@ -14,7 +14,7 @@ from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest, describe, found
 from gangsched.experiments.running.varied_arguments import with_each_argument
 from gangsched.notes import as_warning
-from gangsched.replay.options import DEFAULTS, ROWS, ReplayOptions
+from gangsched.replay.options import DEFAULTS, ROWS, ReplayOptions, timed_changes
 from gangsched.replay.pools import POOL_TIMES
 from gangsched.traces.cluster import pool_option
 from gangsched.traces.cluster.by_model import speed_rows
@@ -39,7 +39,9 @@ def listed(given: Any) -> list[Any]:
 def named_policies(
     policies: Policies | None, common: ReplayOptions, traces: Sequence[Any] = ()
 ) -> dict[str, ReplayOptions]:
-    """Each policy's options, applied over the ``common`` ones. Both lists of plugins are kept. Raises InputError.
+    """Each policy's options, applied over the ``common`` ones. Raises InputError.
+
+    A policy's plugins, and its changes of ``at``, are added to the common ones.
 
     The notes of these runs go through ``common``, so that a callback need not be sent to another process.
     The headers of ``traces`` may enable the plugin that a common argument is for.
@@ -57,6 +59,8 @@ def named_policies(
     named = {}
     for name, changes in changes_of.items():
         changes["plugins"] = (*listed(common.plugins), *listed(changes.get("plugins")))
+        if changes.get("at"):
+            changes["at"] = timed_changes(common.at, changes["at"])
         own_arguments = argument_texts(changes.pop("plugin_args", ()))
         named[str(name)] = evolve(evolve(common, **changes), plugin_args=own_arguments, on_note=None, quiet=False)
     named = with_each_argument(named, common, traces)
@@ -127,6 +131,9 @@ def _names_plugin(text: str) -> bool:
 
 def _require_file(option: str, value: str) -> None:
     """Refuse a missing file now. Its replay would do so only after those of the earlier policies."""
+    if option == "at":  # its replay reads the file, which is only a part of the value
+        timed_changes(value)
+        return
     if not ROWS[option].reads_files or value in ("", "-") or os.path.exists(value):
         return
     if option == "speed":

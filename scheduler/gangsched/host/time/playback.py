@@ -158,9 +158,13 @@ class Playback(Observer):
 
     def pass_time(self, time: int) -> None:
         """Call this before the instant at ``time``. If time skips over retries, the timers in between fire."""
-        if self._is_stuck_in_loop() or self._skips_to_expiry() or self._skips_to_deadline:
+        if self.skips_retries():
             self._core.advance(time - self._core.now)
         self._has_just_looped = False
+
+    def skips_retries(self) -> bool:
+        """Whether the retries before the next instant are left out."""
+        return self._is_stuck_in_loop() or self._skips_to_expiry() or self._skips_to_deadline
 
     def _is_stuck_in_loop(self) -> bool:
         """Whether time should jump over the rest of an eviction loop.

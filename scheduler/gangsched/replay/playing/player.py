@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
 
 from attrs import define, evolve, field, frozen
 
 from gangsched.api import Engine
 from gangsched.engine.model.report import CycleReport
+from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.observer import Observer
 from gangsched.host.options import HostOptions
 from gangsched.host.time.playback import Playback
@@ -63,6 +66,8 @@ class ReplayResult:
     has_later_arrivals: bool = field(default=False, kw_only=True)
     has_unplayed_events: bool = field(default=False, kw_only=True)
     """Whether the replay has ended before an event that ``until`` does not leave out."""
+    idle_changes: Sequence[int] = field(default=(), kw_only=True)
+    """The times of the stops that changed the cluster when no job was left to run or to wait."""
 
     @property
     def bindings(self) -> dict[str, str]:
@@ -71,6 +76,15 @@ class ReplayResult:
         For a reused name, the last pod counts.
         """
         return {record.pod.key: record.node for record in self.ledger.all_pods() if record.bound is not None}
+
+
+class Stop(NamedTuple):
+    """A call of ``act`` with the engine, after the cycles of ``time``."""
+
+    time: int
+    act: Callable[[Engine], object]
+    may_only_look: bool = False
+    """If so, the stop keeps the replay going only once it has changed the cluster."""
 
 
 class ReadOnlyHook:
@@ -84,6 +98,7 @@ class Player(Observer):
     Each instant has four steps. First, the pods that succeed and the victims whose ``grace`` (ns) is over are removed,
     by ``namespace/name``, and the timers of Kueue and of the pools fire. Then the trace's events are applied in file
     order, and the outages after them. Then the scheduler's timers fire. Last, cycles run until nothing is ready.
+    The ``stops`` of that time follow, each with the cycles that it causes.
 
     ``evicted`` says what happens to victims. ``until`` ends the replay after that time. ``watch`` is called after each
     instant, and may change the cluster through ``engine``. With ``declare_queues``, a queue is created when it is first
@@ -112,6 +127,8 @@ class Player(Observer):
     failures: Failures | None = field(default=None, kw_only=True)
     host_options: HostOptions = field(factory=HostOptions, kw_only=True)
     """The host's options that the other fields do not set."""
+    stops: deque[Stop] = field(factory=deque, kw_only=True)
+    """The stops that are still ahead, the earliest first. None may be after ``until``."""
     _stream: Iterator[TraceEvent] = field(init=False)
     _next_event: TraceEvent | None = None
     # The four fields of type object are unused. They keep the positional arguments of 0.1.0 in their positions.
@@ -130,6 +147,8 @@ class Player(Observer):
     _requests_seen: int = field(default=0, init=False)
     _has_requeued: bool = field(default=False, init=False)  # whether this instant has replaced a pod that only waited
     _later_pods: LaterPods = field(factory=LaterPods, init=False)
+    _lasts_until: int | None = field(default=None, init=False)  # the replay goes on as if an event came at this time
+    _idle_changes: list[int] = field(factory=list, init=False)
 
     def play(self, stream: Iterator[TraceEvent], present: Sequence[ClusterObject] = ()) -> ReplayResult:
         """Play ``stream`` to its end. ``present`` holds the nodes and queues that exist before its first event."""
@@ -138,9 +157,17 @@ class Player(Observer):
         self._requests_seen = self.engine.api_server.requests
         self._stream = stream
         self._next_event = next(stream, None)
-        while (time := self._next_instant()) is not None:
-            self._instant(time)
-        return self._result()
+        self._lasts_until = max((stop.time for stop in self.stops if not stop.may_only_look), default=0) or None
+        while True:
+            time = self._next_instant()
+            if time is None and self._goes_on_for_running_pods():
+                continue
+            if self.stops and (time is None or self.stops[0].time < time) and not self._has_given_up():
+                self._stop(self.stops.popleft(), is_over=time is None and not self._is_cut())
+            elif time is not None:
+                self._instant(time)
+            else:
+                return self._result()
 
     def _connect(self, present: Sequence[ClusterObject]) -> None:
         """Start the observers, tell them what the engine has already, and give the host its options."""
@@ -190,15 +217,33 @@ class Player(Observer):
         arrival = None if self._next_event is None else self._next_event.time
         if (outage := self._next_outage()) is not None:
             arrival = outage if arrival is None else min(arrival, outage)
+        if self._lasts_until is not None and self._lasts_until > self.engine.now:
+            arrival = self._lasts_until if arrival is None else min(arrival, self._lasts_until)
         time = self._playback.next_instant(arrival)
         return None if time is None or (self.until is not None and time > self.until) else time
+
+    def _goes_on_for_running_pods(self) -> bool:
+        """Make a replay that would end now last up to ``until``, if a job's pod runs. Returns whether it did so."""
+        if self.until is None or self._lasts_until == self.until or self._is_cut() or self._has_given_up():
+            return False
+        if has_running_job := self._has_running_job():
+            self._lasts_until = self.until
+        return has_running_job
+
+    def _has_running_job(self) -> bool:
+        pods = self.engine.core.world.pods.values()
+        return any(pod.node_name and not pod.terminal and not belongs_to_node(pod) for pod in pods)
+
+    def _has_given_up(self) -> bool:
+        return self.failures is not None and self.failures.is_hopeless
 
     def _next_outage(self) -> int | None:
         """The time of the next failure or repair. None once no job can be affected, as random outages never run out."""
         if self.failures is None:
             return None
         if self._has_work_ahead() or self._waits_for_repair() or self._playback.next_instant() is not None:
-            return self.failures.next_time()
+            time = self.failures.next_time()  # it has passed if a stop has revived a replay that was over
+            return None if time is None else max(time, self.engine.now)
         return None
 
     def goes_on(self) -> bool:
@@ -207,7 +252,7 @@ class Player(Observer):
         return self._has_work_ahead() and not may_give_up and self.engine.eviction_loop is None
 
     def _has_work_ahead(self) -> bool:
-        return self._next_event is not None or self._has_end_ahead()
+        return self._next_event is not None or self._has_end_ahead() or (self._lasts_until or 0) > self.engine.now
 
     def _has_end_ahead(self) -> bool:
         api = self.engine.api_server
@@ -242,6 +287,38 @@ class Player(Observer):
             self.watch(self)
             self.catch_up()
 
+    def _stop(self, stop: Stop, *, is_over: bool) -> None:
+        """Make the stop. It becomes an instant only if it changes the cluster, so that a look changes no figure."""
+        engine, api = self.engine, self.engine.api_server
+        if engine.now < stop.time == self.until and not is_over:
+            self._instant(stop.time)  # a replay that is cut has this instant anyway
+        elif engine.now < stop.time:
+            self._move_between_instants(stop.time, is_over=is_over)
+        requests, was_idle = api.requests, self._is_idle()
+        stop.act(engine)
+        if api.requests != requests:
+            if was_idle and stop.time > self._playback.last_change and self._is_idle():
+                self._idle_changes.append(stop.time)
+            self._playback.changed()
+            if self.failures is not None:
+                self.failures.progressed()
+            self._instant(stop.time)
+
+    def _move_between_instants(self, time: int, *, is_over: bool) -> None:
+        """Move the clock to a time at which no cycle is due. The retries count as they would without this step."""
+        self.engine.api_server.progress.end_instant()
+        if self.before_instant is not None and not is_over:
+            self.before_instant(time + 1)  # a skipped retry may fall on this very time
+        self.ledger.advance(time)
+        if is_over or self._playback.skips_retries():
+            self.engine.core.advance(time - self.engine.now)
+        else:
+            self.engine.run_until(time, jump=True)
+
+    def _is_idle(self) -> bool:
+        """Whether no job runs, waits or will arrive."""
+        return self._next_event is None and not (self._has_running_job() or self._has_waiting_pods())
+
     def catch_up(self) -> None:
         """If ``watch`` has changed the cluster, run the cycles that follow from that, in the same instant."""
         api = self.engine.api_server
@@ -256,7 +333,7 @@ class Player(Observer):
         """The events of one instant are one request, so that no controller acts on a part of them."""
         time, failures = self.engine.now, self.failures
         has_event = self._next_event is not None and self._next_event.time == time
-        if has_event or (failures is not None and failures.next_time() == time):
+        if has_event or (failures is not None and (outage := failures.next_time()) is not None and outage <= time):
             self.engine.api_server.request(self._deliver_due)
 
     def _deliver_due(self) -> None:
@@ -351,11 +428,14 @@ class Player(Observer):
     def _has_unplayed_events(self) -> bool:
         return self._next_event is not None and (self.until is None or self._next_event.time <= self.until)
 
+    def _is_cut(self) -> bool:
+        """Whether something is still ahead when no more instants are played."""
+        return self._has_work_ahead() or self._playback.awaits_timer() or self._waits_past_the_cut()
+
     def _result(self) -> ReplayResult:
         end = self._playback.last_change
         work_left = self._has_end_ahead()
-        has_timer = self._playback.awaits_timer()
-        is_cut = self._next_event is not None or work_left or has_timer or self._waits_past_the_cut()
+        is_cut = self._is_cut() or (self.until is not None and self._lasts_until == self.until)
         if self.failures is not None and self.failures.is_hopeless:
             end = self.engine.now if work_left else end
         elif self.until is not None and is_cut:
@@ -390,4 +470,5 @@ class Player(Observer):
             stuck_at_permit=() if is_cut else self._playback.pods_stuck_at_permit(),
             has_later_arrivals=self.until is not None and self._next_event is not None,
             has_unplayed_events=self._has_unplayed_events(),
+            idle_changes=self._idle_changes,
         )

@@ -306,9 +306,9 @@ def test_a_node_that_joins_during_a_window_counts_as_an_outage_only_once_it_is_d
     assert found.summary["failures"]["outages"] == 3
 
 
-@pytest.mark.parametrize("until", [None, 500])
-def test_a_repair_that_no_job_waits_for_does_not_make_the_replay_longer(replay, until):
-    events = [(0, "add", node("n1")), (0, "add", job("service")), (5, "add", node("n2"))]
+@pytest.mark.parametrize(("until", "work"), [(None, job("service")), (500, job("short", seconds=1))])
+def test_a_repair_that_no_job_waits_for_does_not_make_the_replay_longer(replay, until, work):
+    events = [(0, "add", node("n1")), (0, "add", work), (5, "add", node("n2"))]
     assert replay(*events, failures=[outage("n2", 5, 900)], until=until).summary["end_seconds"] == 5
 
 

@@ -1,0 +1,105 @@
+"""Checks the changes of ``at`` before a replay starts, and turns them into the player's stops."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from itertools import groupby
+from typing import Any
+
+from gangsched.api import Engine, Source
+from gangsched.documents.columns import duration
+from gangsched.documents.errors import found, printable
+from gangsched.host.server.sources import deleted_by_watch
+from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.sources import is_pipe
+from gangsched.notes import Tell, as_warning
+from gangsched.replay.options import ReplayOptions, nanoseconds, timed_changes
+from gangsched.replay.playing.player import ReplayResult, Stop
+from gangsched.replay.queues import ONLY_UNDER_KUEUE
+from gangsched_framework.errors import GangschedError, InputError
+from gangsched_framework.objects import ClusterObject, Node, Pool
+
+_CLASS_FIELDS = frozenset({"priorityClassName", "runtimeClassName", "runtimeRef"})
+"""The fields that name a class, which the trace may add before the change applies."""
+
+
+class Changes:
+    """The changes of one replay. The constructor reads every file and manifest, and raises GangschedError."""
+
+    def __init__(self, options: ReplayOptions, engine: Engine, tell: Tell) -> None:
+        self._tell = tell
+        self.stops: list[Stop] = []
+        self.machines: list[Node | Pool] = []
+        """The nodes and pools that the changes apply, except those of functions."""
+        until = None if options.until is None else nanoseconds(options.until, "until")
+        for text, changes in timed_changes(options.at).items():
+            stops = list(self._stops_at(text, changes, engine))
+            if until is None or nanoseconds(text, "at") <= until:
+                self.stops += stops
+            else:
+                tell(as_warning(f"--at {text} is after --until, so the replay ends before that change"))
+
+    def _stops_at(self, text: str, changes: Sequence[Any], engine: Engine) -> Iterator[Stop]:
+        """A stop for each function, and one for each run of objects, which are applied together."""
+        time = nanoseconds(text, "at")
+        for are_functions, alike in groupby(changes, callable):
+            if are_functions:
+                yield from (Stop(time, partial(_call, text, function), may_only_look=True) for function in alike)
+            else:
+                sources = list(alike)
+                self.machines += (obj for obj in _read(text, sources, engine) if isinstance(obj, Node | Pool))
+                yield Stop(time, partial(self._apply, text, sources))
+
+    def _apply(self, text: str, sources: Sequence[Source], engine: Engine) -> None:
+        def is_left_out(manifest: Raw) -> bool:
+            """As in a trace, Kueue's objects must not start Kueue under another policy."""
+            if is_skipped := not engine.config.queues_in_kueue and is_of_kueue(manifest):
+                self._tell(as_warning(f"--at {text} skips Kueue's objects: {ONLY_UNDER_KUEUE}"))
+            return is_skipped
+
+        with engine.decoder.leaving_out(is_left_out):
+            engine.apply(sources)
+
+    def warnings(self, result: ReplayResult, left: Sequence[Stop]) -> Iterator[str]:
+        """Yield warnings about changes that came too late. ``left`` has the stops that the replay did not reach."""
+        if left:
+            yield f"--at: the replay gave up before {duration(left[0].time)}, so it made no change from then on"
+        if result.idle_changes:
+            yield (
+                f"--at: the change at {duration(result.idle_changes[0])} comes after the last job has ended. It only "
+                "makes the replay longer, which lowers the utilisation"
+            )
+
+
+def _read(text: str, sources: Sequence[Source], engine: Engine, *, strict: bool = True) -> list[ClusterObject]:
+    """Return the objects of one change. Another engine reads them, so that the replay's does not learn of them yet."""
+    for path in filter(is_pipe, sources):
+        raise found(f"the pipe {printable(str(path))}", "a file, because the replay reads it twice", "--at")
+    reader = Engine(feature_gates=engine.gates, on_warning=lambda _text: None)
+    context = reader.decoder.context
+    context.kinds, context.strict = engine.decoder.context.kinds, strict
+    context.operator_gangs = engine.decoder.context.operator_gangs
+    try:
+        with reader.api_server.planning():
+            return reader.api_server.read(f"at {text}", [deleted_by_watch(each) or each for each in sources])
+    except InputError as problem:
+        if strict and not _CLASS_FIELDS.isdisjoint(problem.path):
+            return _read(text, sources, engine, strict=False)
+        if not any(isinstance(each, str | os.PathLike) for each in sources):
+            problem.where = f"at {text}"
+        raise
+
+
+def _call(text: str, function: Callable[[Engine], object], engine: Engine) -> None:
+    """Call a user's function. Raises GangschedError if the replay could not follow what the function has done."""
+    now, core = engine.now, engine.core
+    function(engine)
+    if engine.core is not core or engine.now != now:
+        act = "moved the clock of" if engine.core is core else "reconfigured"
+        raise GangschedError(
+            f"at {text}: the function has {act} the replay's engine; only change its objects, since the replay runs "
+            "the cycles that follow, and use engine.fork() for anything else"
+        )
