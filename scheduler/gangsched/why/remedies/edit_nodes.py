@@ -25,6 +25,7 @@ from gangsched.why.state.taints import CONTROL_ROLES, as_worker, is_passing, run
 from gangsched.why.wording import at_least, counted, listed, per_unit
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_requests import resources_from_amounts
+from gangsched_framework.pod_spec import PodAffinityTerm
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import PODS
 from gangsched_framework.values import UNSET
@@ -180,12 +181,7 @@ def _placements(
     terms = [term for term in pod.spec.pod_anti_affinity.required if term.topology_key in model.labels]
     if terms := [term for term in terms if term.topology_key != HOSTNAME]:
         apart = list(dict.fromkeys(term.topology_key for term in terms))
-        is_avoided = {each.key: any(selects(pod, term, each) for term in terms) for each in (pod, *finding.needed)}
-        together = [] if is_avoided[pod.key] else [each for each in finding.needed if not is_avoided[each.key]]
-        if not any(is_avoided.values()):  # it only avoids other jobs, as under an exclusive topology
-            yield _in_new_domains(cluster, apart, MAX_NEW_NODES)
-        # Each replica with an exclusive topology needs a domain. Pods that avoid each other need one each.
-        for size in dict.fromkeys((nodes_for(together) or 1, 1)):
+        for size in _domain_sizes(pod, terms, finding.needed, nodes_for):
             yield _in_new_domains(cluster, apart, size)
     spread = (each for each in pod.spec.topology_spread_constraints if each.when_unsatisfiable == "DoNotSchedule")
     label = next((each.topology_key for each in spread if each.topology_key != HOSTNAME), "")
@@ -193,6 +189,26 @@ def _placements(
         room = cluster.nodes.slots(pod) * cluster.nodes.allowed(pod)
         fullest = sorted(domains, key=lambda name: room[domains[name]].sum())
         yield lambda number: f" spread over {listed(fullest[:number])}", lambda at: {label: fullest[at % len(fullest)]}
+
+
+def _domain_sizes(
+    pod: Pod, terms: Sequence[PodAffinityTerm], needed: Sequence[Pod], nodes_for: Callable[[Sequence[Pod]], int]
+) -> Iterator[int]:
+    """Yield the numbers of nodes to try for each new domain, largest first. ``terms`` are the pod's anti-affinity.
+
+    Under an exclusive topology, each replica needs a domain. Pods that avoid each other need one each.
+    """
+
+    def is_avoided(other: Pod) -> bool:
+        return any(selects(pod, term, other) for term in terms)
+
+    if not is_avoided(pod):
+        together = [each for each in needed if not is_avoided(each)]
+        if len(together) == len(needed):  # it avoids only other jobs, so one domain may hold all new nodes
+            yield MAX_NEW_NODES
+        if (size := nodes_for(together)) > 1:
+            yield size
+    yield 1
 
 
 def _in_new_domains(cluster: Cluster, labels: Sequence[str], size: int) -> _Placement:
