@@ -59,10 +59,8 @@ RETRIES: tuple[str, ...] = get_args(Retry)
 
 # Pack by GPUs. CPU decides only for pods without GPUs, since the score leaves out an extended resource that a pod does
 # not request.
-_PACK = {
-    "type": "MostAllocated",
-    "resources": [{"name": "nvidia.com/gpu", "weight": 100}, {"name": "cpu", "weight": 1}],
-}
+_PACKED = [{"name": "nvidia.com/gpu", "weight": 100}, {"name": "cpu", "weight": 1}]
+_PACK = {"type": "MostAllocated", "resources": _PACKED}
 _DISABLED = (names.DEFAULT_PREEMPTION, names.NODE_RESOURCES_BALANCED_ALLOCATION)
 
 
@@ -83,6 +81,20 @@ def with_policy(config: SchedulerConfig, policy: str | None, retry: str | None, 
     if retry is not None:
         config = evolve(config, retry=cast("Retry", retry), origins={**config.origins, "retry": "option"})
     return config
+
+
+def packing_by(config: SchedulerConfig, resource: str) -> SchedulerConfig:
+    """Return the configuration in which a preset packs by ``resource``, in the place of NVIDIA's GPUs."""
+    fit, (gpus, cpu) = names.NODE_RESOURCES_FIT, _PACKED
+    strategy = {**_PACK, "resources": [{**gpus, "name": resource}, cpu]}
+
+    def packing(profile: Profile) -> Profile:
+        origin = config.origins.get(f"profiles.{profile.scheduler_name}.args.{fit}.scoringStrategy", "")
+        if not origin.startswith("policy "):  # a strategy that the user wrote stays
+            return profile
+        return evolve(profile, args={**profile.args, fit: {**profile.args[fit], "scoringStrategy": strategy}})
+
+    return evolve(config, profiles=tuple(map(packing, config.profiles)))
 
 
 def _with_preset(profile: Profile, policy: str, registry: Registry, origins: dict[str, str]) -> Profile:

@@ -13,7 +13,7 @@ from gangsched.documents.errors import invalid, printable
 from gangsched.host.pools.members import grown_to
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay.options import ReplayOptions
-from gangsched.replay.playing.ledger import Ledger
+from gangsched.replay.playing.ledger import Ledger, PodRecord
 from gangsched.replay.playing.node_time import Lease, NodeTime
 from gangsched.replay.results.cost import Cost, period_of
 from gangsched.replay.results.records import Records
@@ -258,12 +258,17 @@ class Fleet:
             names = listed((f"the row for {row}" for row in rows), _MOST_NAMED)
             yield f"--speed: no job that ran matches {names}; check the spelling"
         nodes = {node.name: node for node in self.speeds.nodes}
-        gangs_with_gpus = {record.gang for record in records if record.milli_gpus} - {None}
+
+        def job_of(record: PodRecord) -> object:
+            """The whole job, which in a tree has a gang for each role."""
+            return record.gang and (ledger.job_of(record.gang) or record.gang)
+
+        jobs_with_gpus = {job_of(record) for record in records if record.milli_gpus} - {None}
         affected = {
-            record.gang or record.pod.key
+            job_of(record) or record.pod.key
             for record in records
             if not record.milli_gpus and record.duration and (node := nodes.get(record.node)) is not None
-            if record.gang in gangs_with_gpus
+            if job_of(record) in jobs_with_gpus
             or (NO_GPU not in models_of(node) and self.speeds.on(record.pod, node) != NORMAL)
         }
         if affected:

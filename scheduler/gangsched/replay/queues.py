@@ -21,12 +21,13 @@ from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.reading.unread import note_unread
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay.options import ReplayOptions
+from gangsched.replay.results.records import Records
 from gangsched.traces.cluster.initial import cluster_queues
 from gangsched.traces.events import EventSource, Identity, TraceEvent
 from gangsched.traces.lists.workload_list import WorkloadList
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.custom_objects import CustomObject
-from gangsched_framework.objects import DEFAULT_QUEUE, Namespace, Pod, Queue
+from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, Namespace, Pod, Queue
 from gangsched_framework.policies import ROOT_QUEUE
 
 _NEED_A_CLUSTER_QUEUE = ("LocalQueue", "ResourceFlavor", "Cohort")
@@ -329,6 +330,29 @@ class ReplayQueues:
             yield (
                 f"--queues has no {printable(absent)}; it is assumed to exist, because the queues that use it would "
                 "otherwise admit nothing"
+            )
+
+    def unused(self, records: Records) -> Iterator[str]:
+        """Under a fair sort, yield a warning if the input defines Queues and no job of the replay is in any of them.
+
+        Volcano creates ``root`` and ``default`` itself, so ``default`` counts only for a job that names it.
+        """
+        if not self._engine.shares_fairly or self._in_kueue or not records.jobs:
+            return
+        # A table's replay adds a Queue for each name that its jobs use.
+        is_table = isinstance(self._source, TableTrace)
+        defined = self._given.volcano if is_table else self._engine.core.world.queues
+        own = sorted(defined.keys() - {ROOT_QUEUE, DEFAULT_QUEUE})
+        if own and not any(job.own_queue in defined for job in records.jobs):
+            used = listed(map(printable, dict.fromkeys(job.queue for job in records.jobs)))
+            fix = (
+                "name the jobs' column with --columns queue=NAME"
+                if self._is_plain_table
+                else f"annotate jobs with {QUEUE_NAME}"
+            )
+            yield (
+                f"no job is in any of the Queues that the input defines ({listed(map(printable, own))}), so those have "
+                f"no effect on the fair sort; the jobs are in {used}. Check the queues' names, or {fix}"
             )
 
 

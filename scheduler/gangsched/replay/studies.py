@@ -8,6 +8,7 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.config import SchedulerConfig
+from gangsched.config.policies import packing_by
 from gangsched.documents.columns import counted, duration, listed
 from gangsched.documents.errors import invalid, printable
 from gangsched.host.options import HostOptions
@@ -76,7 +77,15 @@ def retry_of(options: ReplayOptions) -> str | None:
     return options.retry
 
 
-def config_for_topology(source: EventSource, engine: Engine) -> SchedulerConfig | None:
+def config_for_table(source: EventSource, engine: Engine) -> SchedulerConfig | None:
+    """The configuration that a table's jobs need for their topology or their accelerator. None if the engine has it."""
+    config = _config_for_topology(source, engine) or engine.config
+    if isinstance(source, TableTrace) and source.other_accelerator and not config.queues_in_kueue:
+        config = packing_by(config, source.other_accelerator)
+    return None if config == engine.config else config
+
+
+def _config_for_topology(source: EventSource, engine: Engine) -> SchedulerConfig | None:
     """Volcano's default configuration plus the topology plugin, if the table's jobs need HyperNodes. Else None."""
     if not isinstance(source, TableTrace) or source.scheduler != VOLCANO:
         return None

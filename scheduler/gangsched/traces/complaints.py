@@ -65,19 +65,22 @@ class Complaints:
         if self._defer is not None:
             self._defer(partial(self.warn, line, problem, consequence))
             return
+        self._show(line, f"{self.at(line, problem)} ({consequence})")
+
+    def _show(self, line: int, text: str) -> None:
         self._warnings += 1
         if self._warnings <= _MOST_WARNINGS:
-            self.tell(as_warning(f"{self.at(line, problem)} ({consequence})"))
+            self.tell(as_warning(text))
         elif self._warnings == _MOST_WARNINGS + 1:
             self.tell(
                 as_warning(
-                    f"{self.name}:{line}: the trace has further faults that do not stop the replay; only the first "
+                    f"{self.place(line)}: the trace has further faults that do not stop the replay; only the first "
                     f"{_MOST_WARNINGS} warnings are shown"
                 )
             )
 
     def add(self, line: int, problem: GangschedError, *, optional: bool = False) -> None:
-        """Raise ``problem`` with its line, or count it if ``lenient``.
+        """Raise ``problem`` with its line, or count it and warn of it if ``lenient``.
 
         A fault in an ``optional`` event is a warning.
         """
@@ -89,10 +92,12 @@ class Complaints:
         if not self.lenient or isinstance(problem, PluginError):  # skipping a line cannot fix a plugin
             raise problem
         if self._defer is None:
-            self._count_skipped(str(problem))
+            self._count_skipped(line, problem)
         else:
-            self._defer(partial(self._count_skipped, str(problem)))
+            self._defer(partial(self._count_skipped, line, problem))
 
-    def _count_skipped(self, message: str) -> None:
+    def _count_skipped(self, line: int, problem: GangschedError) -> None:
         self.skipped += 1
-        self.first = self.first or message
+        self.first = self.first or str(problem)
+        place = "" if isinstance(problem, InputError) else f"{self.place(line)}: "
+        self._show(line, f"{place}{problem} (skipped)")

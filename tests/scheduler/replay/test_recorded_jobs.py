@@ -184,8 +184,8 @@ def test_a_volcano_configuration_takes_all_pods_unless_another_policy_is_named(t
     assert columns(found.jobs, "job") == [(job,)]
 
 
-@pytest.mark.parametrize(("lenient", "skipped", "warnings"), [(False, 0, 1), (True, 1, 0)])
-def test_a_line_that_cannot_be_carried_out_warns_or_is_counted_if_lenient(tmp_path, lenient, skipped, warnings):
+@pytest.mark.parametrize(("lenient", "skipped", "warnings"), [(False, 0, 1), (True, 1, 1)])
+def test_a_line_that_cannot_be_carried_out_warns_and_is_counted_if_lenient(tmp_path, lenient, skipped, warnings):
     found = recorded(tmp_path, [*ran(0, pod("a")), delete(1, "Pod", "never")], lenient=lenient)
     assert (found.summary["trace"]["skipped"], len(found.warnings)) == (skipped, warnings)
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from gangsched.documents.errors import printable
 from gangsched.engine.inspection import Inspector
-from gangsched.replay.playing.ledger import GangRecord, PodRecord
+from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.playing.player import ReplayResult
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.volcano.tiers import VOLCANO
 
 
@@ -28,7 +29,8 @@ class Reasons:
                 text = f"gated by {entity.gated_by}" + (f": {entity.reason}" if entity.reason else "")
                 self._held.update(dict.fromkeys((entity.key, *entity.members), text))
         for leaf in result.waiting.incomplete:
-            self._held[leaf] = "incomplete: the group or one of its parents does not exist"
+            absent = _first_absent(result.ledger, leaf)
+            self._held[leaf] = f"incomplete: {absent or 'the group or one of its parents'} does not exist"
         api_server = result.evictions.engine.api_server
         rules = api_server.admission.rules()
         for pod in api_server.admission.held.values():
@@ -60,6 +62,28 @@ class Reasons:
         if pod is None or pod.scheduler_name in self._profiles:
             return ""
         return f"no profile has the schedulerName {pod.scheduler_name}; the profiles are {', '.join(self._profiles)}"
+
+
+def missing_group(result: ReplayResult, record: PodRecord) -> str:
+    """Return the name of the absent group or parent that a pod without a node has waited for, or ''."""
+    leaf = record.pod.group_key
+    if leaf is None:
+        return ""
+    heeds_parents = record.pod.scheduler_name != VOLCANO or leaf in result.waiting.incomplete  # no session does
+    # The groups of a deleted pod may have been deleted with it.
+    is_held = leaf not in result.ledger.gangs or (record.gone is None and heeds_parents)
+    return _first_absent(result.ledger, leaf) if is_held else ""
+
+
+def _first_absent(ledger: Ledger, key: EntityKey | None) -> str:
+    """Return the name of the first group that does not exist, from ``key`` up to its root, or ''."""
+    seen = set()
+    while key is not None and key not in seen:
+        if key not in ledger.groups:
+            return printable(str(key))
+        seen.add(key)
+        key = ledger.groups[key].parent_key
+    return ""
 
 
 def _worded(why: str, gone: int | None) -> str:

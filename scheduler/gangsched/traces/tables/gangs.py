@@ -12,7 +12,7 @@ from attrs import frozen
 from gangsched.documents.errors import found
 from gangsched.traces.tables.jobs import MOST_PODS, Size
 from gangsched.traces.tables.pools import Capacity, Pool
-from gangsched_framework.gpus import GPU, GPU_MILLI
+from gangsched_framework.gpus import GPU_MILLI
 from gangsched_framework.objects import Container, PodSpec
 from gangsched_framework.pod_spec import NodeAffinity
 from gangsched_framework.quantity import UNIT
@@ -65,7 +65,7 @@ def gang_of(
                 pods = _largest_first(pods, by_name)
     if size.minimum > stated:
         raise found(str(size.minimum), f"at most the number of pods, {stated}", "minimum")
-    specs = {pod: _spec(*pod, size.gpu_milli if shares_gpus else 0, pool.rule) for pod in dict.fromkeys(pods)}
+    specs = {pod: _spec(*pod, size.gpu_milli if shares_gpus else 0, pool.rule, pool.gpu) for pod in dict.fromkeys(pods)}
     # If the job was split into more pods than the table states, scale the minimum in proportion.
     minimum = -(-size.minimum * len(pods) // stated) or len(pods)
     apart = apart and _may_share_a_node(specs.values(), pool)
@@ -177,14 +177,14 @@ def _nodes_that_hold(share: Sequence[int], pool: Pool) -> int:
 
 def _may_share_a_node(specs: Iterable[PodSpec], pool: Pool) -> bool:
     asked = [spec.requests.requested for spec in specs]
-    twice = [2 * min(each.get(name) for each in asked) for name in (GPU, CPU, MEMORY)]
+    twice = [2 * min(each.get(name) for each in asked) for name in (pool.gpu, CPU, MEMORY)]
     return not pool.capacities or _nodes_that_hold(twice, pool) > 0
 
 
 @lru_cache(maxsize=4096)
-def _spec(gpus: int, milli_cpu: int, memory: int, part: int, rule: NodeAffinity | None) -> PodSpec:
+def _spec(gpus: int, milli_cpu: int, memory: int, part: int, rule: NodeAffinity | None, gpu: str) -> PodSpec:
     """Pods of one size share one spec, so whatever is derived from it is computed once."""
-    devices = {GPU_MILLI: part * UNIT} if part and gpus == 1 else {GPU: gpus * UNIT}
+    devices = {GPU_MILLI: part * UNIT} if part and gpus == 1 else {gpu: gpus * UNIT}
     amounts = {**devices, CPU: milli_cpu * UNIT // 1000, MEMORY: memory * UNIT}
     requests = {name: amount for name, amount in amounts.items() if amount}
     return PodSpec((Container("train", requests=requests, limits=requests),), node_affinity=rule)

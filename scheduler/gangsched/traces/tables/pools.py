@@ -50,19 +50,21 @@ class Pool(NamedTuple):
     names: frozenset[str] | None
     capacities: Mapping[Capacity, int]
     before_adding: Mapping[Capacity, int]
+    gpu: str = GPU
 
 
 class Pools:
     """The pools of one cluster. Jobs' partitions are ignored if no node has one. The same holds for GPU models.
 
-    ``added`` names the nodes of ``--add-nodes``. Their labels never take another node away from a job.
+    ``added`` names the nodes of ``--add-nodes``. Their labels never take another node away from a job. ``gpu`` is the
+    resource that the jobs' GPUs stand for.
     """
 
-    def __init__(self, nodes: Sequence[Node] = (), added: Collection[str] = ()) -> None:
-        self._nodes, self._added = nodes, added
+    def __init__(self, nodes: Sequence[Node] = (), added: Collection[str] = (), gpu: str = GPU) -> None:
+        self._nodes, self._added, self.gpu = nodes, added, gpu
         own = [node for node in nodes if node.name not in added] or nodes
         self._own_models = _models_of(own)
-        lacks_models = not self._own_models and any(node.allocatable.get(GPU) for node in own)
+        lacks_models = not self._own_models and any(node.allocatable.get(gpu) for node in own)
         self._models = set() if lacks_models else _models_of(nodes)
         self._partitions = _partitions_of(nodes) if _partitions_of(own) else set()
         self._time_limits = {
@@ -139,14 +141,14 @@ class Pools:
             and (not keys or any(key in node.labels for key in keys))
             and all(_has_label(node, rule) for rule in of_queue)
         ]
-        capacities = _capacities(nodes)
-        before_adding = capacities - _capacities(node for node in nodes if node.name in self._added)
+        capacities = _capacities(nodes, self.gpu)
+        before_adding = capacities - _capacities((node for node in nodes if node.name in self._added), self.gpu)
         if not values and not keys and not queue:
-            return Pool(None, None, capacities, before_adding)
+            return Pool(None, None, capacities, before_adding, self.gpu)
         of_model = (Requirement(GPU_MODEL, "In", values),) if values else ()
         terms = [(*of_model, *of_queue, Requirement(key, "Exists", ())) for key in keys] or [(*of_model, *of_queue)]
         rule = NodeAffinity(tuple(map(NodeSelectorTerm, terms)))
-        return Pool(rule, frozenset(node.name for node in nodes), capacities, before_adding)
+        return Pool(rule, frozenset(node.name for node in nodes), capacities, before_adding, self.gpu)
 
     def _queue_rule(self, queue: str) -> Requirement:
         """Select the queue's nodes. A known queue column gives one label per queue; any other is a plain label."""
@@ -166,9 +168,9 @@ def _partitions_of(nodes: Iterable[Node]) -> set[str]:
     return {label for node in nodes for label in node.labels if label.startswith(PARTITION)}
 
 
-def _capacities(nodes: Iterable[Node]) -> Counter[Capacity]:
+def _capacities(nodes: Iterable[Node], gpu: str) -> Counter[Capacity]:
     usable = (node.allocatable for node in nodes if _is_usable(node))
-    return Counter(Capacity(has.get(GPU), has.milli_cpu, has.memory, has.pods) for has in usable)
+    return Counter(Capacity(has.get(gpu), has.milli_cpu, has.memory, has.pods) for has in usable)
 
 
 def labels_of_model(model: str, labels: Collection[str], before_adding: Collection[str] = ()) -> list[str]:

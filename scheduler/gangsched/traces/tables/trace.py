@@ -19,6 +19,7 @@ from gangsched.traces.annotations import JOB_NAME, RECORDED_WAIT, ROW
 from gangsched.traces.cluster.nodes import named_nodes
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, TraceEvent, TraceHeader
+from gangsched.traces.tables.accelerators import gpu_resource, notes_on_accelerators
 from gangsched.traces.tables.files.rows import Table
 from gangsched.traces.tables.gangs import Gang, gang_of
 from gangsched.traces.tables.jobs import MOST_PODS, PARTITION_LIMIT, UNLIMITED, Job, Size
@@ -138,13 +139,18 @@ class TableTrace:
         self.scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
         own = [node for node in nodes if node.name not in added] or nodes
         self._node_milli_cpu = max((node.allocatable.milli_cpu for node in own), default=0)
-        self.pools = Pools(nodes, added)
+        self.pools = Pools(nodes, added, gpu_resource(nodes))
         self._nodes, self._added = nodes, added
 
     @cached_property
     def topology(self) -> Topology:
         """The topology constraints of the jobs. Use it only after ``run_on``."""
         return Topology(self.jobs(), self.extra_columns, self.default_topology, self._nodes, self._complaints.tell)
+
+    @property
+    def other_accelerator(self) -> str:
+        """The resource that the jobs' GPUs stand for if it is not NVIDIA's, or ''. Use it only after ``run_on``."""
+        return self.pools.gpu if self.pools.gpu != GPU and self.jobs() and _ask_for_gpus(self.sizes) else ""
 
     def jobs(self) -> list[Job]:
         """The jobs by arrival. Each call returns the same list, which ``events`` empties. Raises InputError."""
@@ -159,7 +165,8 @@ class TableTrace:
             self.has_roles = len(joined) < len(rows)
             jobs = self.variation.apply(joined)
             sizes = self._count_sizes(jobs)
-            for note in self._notes(jobs, sizes):
+            of_nodes = notes_on_accelerators(self._nodes, self._added) if _ask_for_gpus(sizes) else ()
+            for note in (*of_nodes, *self._notes(jobs, sizes)):
                 self._complaints.tell(indented(note))
             # Splitting a job into pods can fail only for these sizes, so only they are checked ahead of time.
             doubtful = {
@@ -198,11 +205,7 @@ class TableTrace:
                 )
         if self.variation.draws_jobs:
             yield as_warning(LONGER_WAITS)
-        if not self.shares_gpus and (shared := sum(count for size, count in sizes.items() if size.gpu_milli)):
-            yield as_warning(
-                counted(shared, "[job asks|jobs ask] for part of a GPU. The replay gives [it|each] a whole one")
-            )
-            yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
+        yield from self._notes_on_parts_of_gpus(sizes)
         if self.has_roles and self.gangs == "tree" and self.scheduler != VOLCANO and not self._has_tree_gate:
             yield as_warning(
                 "jobs with roles are not scheduled as trees of gangs (a PodGroup for each role, below a "
@@ -224,11 +227,21 @@ class TableTrace:
             )
             yield "(--columns nodes= ignores the number of nodes)"
 
+    def _notes_on_parts_of_gpus(self, sizes: Mapping[Size, int]) -> Iterator[Note | str]:
+        if not self.shares_gpus and (shared := sum(count for size, count in sizes.items() if size.gpu_milli)):
+            yield as_warning(
+                counted(shared, "[job asks|jobs ask] for part of a GPU. The replay gives [it|each] a whole one")
+            )
+            if self.pools.gpu == GPU:
+                yield "(--plugin GPUSharing lets them share, except in Volcano sessions)"
+
     def _may_hide_gpus(self, sizes: Collection[Size]) -> bool:
         """True if the nodes have GPUs but no sacct job has any. By default, Slurm's accounting does not track GPUs."""
         if self._layout.name != "sacct" or self._on_default_nodes or not sizes:
             return False
-        return not any(size.gpus for size in sizes) and any(node.allocatable.get(GPU) for node in self._nodes)
+        return not any(size.gpus for size in sizes) and any(
+            node.allocatable.get(self.pools.gpu) for node in self._nodes
+        )
 
     def _set_partition_limits(self, jobs: Sequence[Job]) -> None:
         unknown = 0
@@ -370,6 +383,11 @@ class TableTrace:
 
     def _namespace_of(self, job: Job) -> str:
         return job.queue if job.queue in self.queue_namespaces else "default"
+
+
+def _ask_for_gpus(sizes: Collection[Size]) -> bool:
+    """Whether some job asks for GPUs without naming their resource, as the template of a Workload does."""
+    return any(size.gpus and size.spec is None for size in sizes)
 
 
 @lru_cache(maxsize=4096)

@@ -70,7 +70,7 @@ REASONS = {
     "no parent": (
         [group("g", 1, "absent"), pod("a", in_group="g")],
         [],
-        "incomplete: the group or one of its parents does not exist",
+        "incomplete: compositepodgroup/default/absent does not exist",
     ),
     "a deleted pod": ([pod("a", "9")], [delete(1, "Pod", "a")], f"deleted; {FULL}"),
     "a deleted group": (

@@ -60,7 +60,7 @@ def test_every_figure_by_hand(tmp_path: Path) -> None:
         {
             "gang": "default/lonely",
             "since_seconds": 10,
-            "why": "incomplete: the group or one of its parents does not exist",
+            "why": "incomplete: compositepodgroup/default/nobody does not exist",
         },
         {"gang": "default/left", "since_seconds": 10, "why": "deleted; never tried: 0 pods of 1"},
     ]

@@ -1,0 +1,51 @@
+"""Names the slips in a trace that leave jobs without a node: a missing group, or a missing duration."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from gangsched.documents.columns import counted, listed
+from gangsched.documents.errors import printable
+from gangsched.host.jobs.owners import belongs_to_node
+from gangsched.replay.playing.ledger import PodRecord
+from gangsched.replay.playing.player import ReplayResult
+from gangsched.replay.results.unplaced import missing_group
+from gangsched.traces.history.owners import is_service
+from gangsched_framework.durations import DURATION
+
+
+def slips(result: ReplayResult) -> Iterator[str]:
+    """Yield a warning for each kind of slip. A replay that leaves events out gets none, since those may mend it."""
+    if result.has_later_arrivals or result.has_unplayed_events:
+        return
+    waiting = [record for record in result.ledger.all_pods() if record.bound is None and not record.unneeded]
+    yield from _missing_groups(result, waiting)
+    if waiting and not result.work_left:
+        yield from _endless_pods(result, max(result.end if each.gone is None else each.gone for each in waiting))
+
+
+def _missing_groups(result: ReplayResult, waiting: Sequence[PodRecord]) -> Iterator[str]:
+    missing = [name for record in waiting if (name := missing_group(result, record))]
+    if missing:
+        pods = counted(len(missing), "[pod was|pods were] never placed, because [its|their] group or a parent of it")
+        yield f"{pods} is missing; add {listed(dict.fromkeys(missing))} to the trace, or correct the name"
+
+
+def _endless_pods(result: ReplayResult, last_wait: int) -> Iterator[str]:
+    """Warn of the pods without a duration that have held their nodes since ``last_wait`` or earlier.
+
+    A DaemonSet's pod is meant to run for ever, and so is a recorded service.
+    """
+    progress = result.evictions.engine.api_server.progress
+    endless = [
+        record.pod.key
+        for record in result.ledger.pods.values()
+        if record.running and (record.bound or 0) <= last_wait and progress.work_of(record.pod.key) is None
+        if not (belongs_to_node(record.pod) or (result.header.recorded and is_service(record.pod)))
+    ]
+    if endless:
+        pods = counted(len(endless), "[pod has|pods have] no duration and [runs|run] for ever")
+        yield (
+            f"{pods}, while others were never placed; the first is {printable(endless[0])}. If it should end, give it "
+            f"the annotation {DURATION}"
+        )

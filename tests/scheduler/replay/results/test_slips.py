@@ -1,0 +1,140 @@
+"""A replay names the slip in its input that voids it."""
+
+import pytest
+
+from gangsched import compare
+from tests.queue_histories import volcano_queue
+from tests.scheduler.replay.noted import DURATION, marked, noted, replayed, row
+from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, write
+from tests.scheduler.why.manifests import owned_by
+
+TREES = {"feature_gates": {"CompositePodGroup": True}}
+QUEUE = "scheduling.volcano.sh/queue-name"
+
+
+def said(replay, words):
+    return [text for text in replay.warnings if words in text]
+
+
+def at_start(*objects):
+    return [add(0, each) for each in (node("n"), *objects)]
+
+
+# --- Queues without jobs ----------------------------------------------------------------------------------------------
+
+UNUSED = "no job is in any of the Queues"
+
+
+@pytest.mark.parametrize(
+    ("queues", "annotations", "policy", "warns"),
+    [
+        ("a b", {"scheduling.volcano.sh/queue": "a"}, "drf", True),
+        ("a default root", {}, "volcano", True),
+        ("a b", {QUEUE: "a"}, "drf", False),
+        ("a default", {QUEUE: "default"}, "drf", False),
+        ("default", {}, "drf", False),
+        ("a b", {}, "fifo", False),
+    ],
+)
+def test_queues_of_a_trace_that_no_job_is_in(tmp_path, queues, annotations, policy, warns):
+    job = marked(pod("p", duration="5s"), annotations=annotations)
+    events = at_start(*(volcano_queue(name) for name in queues.split()), job)
+    assert len(said(replayed(tmp_path, events, policy=policy), UNUSED)) == warns
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+@pytest.mark.parametrize(("cells", "warns"), [({}, True), ({"queue": "A"}, True), ({"queue": "a"}, False)])
+def test_given_queues_that_no_job_of_a_table_is_in(full_engine, cells, warns):
+    options = {"nodes": "1x8gpu", "policy": "drf", "full_engine": full_engine}
+    assert len(said(noted([row("j", **cells)], queues=[volcano_queue("a")], **options), UNUSED)) == warns
+    assert not said(noted([row("j", **cells)], **options), UNUSED)
+
+
+def test_a_comparison_lists_the_slip_below_its_verdict(tmp_path):
+    trace = write(tmp_path / "t.jsonl", at_start(volcano_queue("a"), pod("p", duration="5s")))
+    (text,) = compare(trace, policies=["fifo", "drf"], processes=1, quiet=True).not_judged
+    assert text.startswith(f"under drf: {UNUSED} that the input defines (a)")
+
+
+# --- pods that never end ----------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("policy", [None, "fifo", "volcano", "kueue"])
+def test_pods_that_run_for_ever_are_counted_if_another_is_never_placed(tmp_path, policy):
+    events = [*at_start(pod("first", "2"), pod("second", "2")), add(9, pod("late", duration="5s"))]
+    (text,) = said(replayed(tmp_path, events, policy=policy), "no duration")
+    assert text.startswith("2 pods have no duration and run for ever")
+    assert "the first is default/first" in text
+
+
+@pytest.mark.parametrize(
+    ("events", "options"),
+    [
+        (at_start(pod("first")), {}),
+        (at_start(marked(pod("agent"), **owned_by("apps/v1", "DaemonSet", "d")), pod("large", "9")), {}),
+        ([*at_start(pod("first", "4"), pod("late")), delete(50, "Pod", "first")], {"until": 10}),
+        (at_start(group("g", 1, **{DURATION: "50s"}), pod("first", "4", "g"), pod("late", "9")), {"until": 10}),
+        ([*at_start(pod("large", "9")), delete(5, "Pod", "large"), add(9, pod("after"))], {}),
+    ],
+    ids=["nothing waits", "a daemon", "deleted later", "its group's duration", "it came after the wait"],
+)
+def test_a_pod_without_a_duration_that_is_no_slip(tmp_path, events, options):
+    assert not said(replayed(tmp_path, events, **options), "no duration")
+
+
+# --- groups that never come -------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("policy", [None, "drf", "volcano", "kueue"])
+def test_a_missing_group_is_named(tmp_path, policy):
+    replay = replayed(tmp_path, at_start(group("train", 2), *(pod(name, "1", "trian") for name in "ab")), policy=policy)
+    assert said(replay, "is missing") == [
+        "2 pods were never placed, because their group or a parent of it is missing; add podgroup/default/trian to "
+        "the trace, or correct the name"
+    ]
+
+
+def test_a_missing_parent_is_named(tmp_path):
+    replay = replayed(
+        tmp_path, at_start(composite("middle", 1, "top"), group("g", 1, "middle"), pod("p", "1", "g")), TREES
+    )
+    assert len(said(replay, "add compositepodgroup/default/top to the trace")) == 1
+    assert "incomplete: compositepodgroup/default/top does not exist" in str(replay)
+
+
+@pytest.mark.parametrize(("policy", "warns"), [("kueue", True), ("volcano", False)])
+def test_a_missing_parent_holds_no_pod_in_volcanos_sessions(tmp_path, policy, warns):
+    events = at_start(group("g", 1, "top"), pod("large", "9", "g"))
+    assert len(said(replayed(tmp_path, events, TREES, policy=policy), "is missing")) == warns
+
+
+@pytest.mark.parametrize("until", [None, 5])
+def test_a_group_that_comes_late_is_not_missing(tmp_path, until):
+    events = [*at_start(pod("p", "1", "g")), add(9, group("g", 1))]
+    assert not said(replayed(tmp_path, events, until=until), "is missing")
+
+
+# --- roles without GPUs, and skipped lines ----------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("gangs", ["tree", "flat"])
+def test_a_job_with_roles_without_gpus_is_counted_once_under_speeds(gangs):
+    rows = [row("j", role="worker", cpu=8), *(row("j", gpus=0, cpu=30, role=name) for name in ("launcher", "server"))]
+    nodes = ["1x8gpu,model=H100,cpu=8", "1xcpu=64"]
+    (text,) = said(noted([*rows, row("alone", gpus=0, cpu=1)], nodes=nodes, speed="H100=2", gangs=gangs), "no GPU")
+    assert text.startswith("1 job has")
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_lenient_names_the_skipped_rows_up_to_the_usual_number(tmp_path, full_engine):
+    table = tmp_path / "t.csv"
+    table.write_text("name,submit,duration,gpus\ngood,0,5,1\n" + "bad,0,soon,1\n" * 30)
+    replay = noted(str(table), f"{tmp_path}/", nodes="1x8gpu", policy="fifo", lenient=True, full_engine=full_engine)
+    assert [text.partition(": ")[0] for text in replay.warnings] == [f"t.csv:{line}" for line in range(3, 24)]
+    assert "only the first 20 warnings" in replay.warnings[-1]
+
+
+def test_lenient_names_each_skipped_event(tmp_path):
+    events = [add(5, node("n")), "{", delete(6, "Pod", "absent"), add(1, pod("early"))]
+    replay = replayed(tmp_path, events, lenient=True)
+    assert sorted(text.partition(": ")[0] for text in replay.warnings) == ["t.jsonl:3", "t.jsonl:4", "t.jsonl:5"]
