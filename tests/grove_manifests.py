@@ -103,3 +103,38 @@ def trees(engine):
 
 def warned(engine, *words):
     return any(all(word in text for word in words) for text in engine.warnings)
+
+
+def from_server(manifest, **meta):
+    """The manifest as a cluster prints it."""
+    own = manifest["metadata"]
+    return {**manifest, "metadata": {**own, "uid": f"uid-{own['name']}", "resourceVersion": "1", **meta}}
+
+
+def owned_by(kind, name, api="grove.io/v1alpha1"):
+    return {"ownerReferences": [{"apiVersion": api, "kind": kind, "name": name, "uid": "u", "controller": True}]}
+
+
+def real_pods(node_names, *, name="s", scheduler=KAI):
+    """The pods that Grove makes of ``scaled_set``: the router, then two for each replica of the group.
+
+    A pod without a node name waits. As in a cluster, the gang of the group's replica 1 ends in -0, and its waiting
+    pods have a gate until the base gang has started.
+    """
+    pods, has_base = [], all(node_names[:3])
+    for index, node in enumerate(node_names):
+        unit = (index - 1) // 2
+        name_of_clique = f"{name}-0-unit-{unit}-work" if index else f"{name}-0-router"
+        labels = {"app.kubernetes.io/part-of": name, "grove.io/podclique": name_of_clique}
+        labels |= {"grove.io/podcliqueset-replica-index": "0", "grove.io/podgang": f"{name}-0"}
+        spec = {"schedulerName": scheduler, "priority": 0} | ({"nodeName": node} if node else {})
+        if index:
+            labels["grove.io/podcliquescalinggroup"] = f"{name}-0-unit"
+            labels["grove.io/podcliquescalinggroup-replica-index"] = str(unit)
+        if unit > 0:
+            labels |= {"grove.io/podgang": f"{name}-0-unit-{unit - 1}", "grove.io/base-podgang": f"{name}-0"}
+            spec |= {} if node or has_base else {"schedulingGates": [{"name": "grove.io/podgang-pending-creation"}]}
+        marks = {"pod-group-name": labels["grove.io/podgang"]} if scheduler == KAI else {}
+        made = pod(f"{name_of_clique}-x{index}", 8 if index else 0, **spec)
+        pods.append(from_server(made, labels=labels, annotations=marks, **owned_by("PodClique", name_of_clique)))
+    return pods

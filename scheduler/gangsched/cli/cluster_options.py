@@ -104,9 +104,10 @@ class ClusterOptions:
     def load(self, engine: Engine, *, partial: bool = False, more_pods: bool = False) -> list[ClusterObject]:
         """Apply the files or the live cluster to ``engine``.
 
-        With ``partial``, continue if nodes or pods cannot all be listed.
+        With ``partial``, continue if nodes or pods cannot all be listed. With ``more_pods``, the caller will add pods,
+        so ``--nodes`` is enough input.
         """
-        if not (self.files or self.more or self.kubeconfig or self.kube_context):
+        if not (self.files or self.more or self.kubeconfig or self.kube_context or (more_pods and self.nodes)):
             raise click.UsageError(
                 "no cluster given: name manifests with -f FILE, or use --context NAME or --kubeconfig FILE"
             )

@@ -13,6 +13,7 @@ from gangsched.manifests import read_files
 from gangsched.manifests.dumps.dropped import dropped_keys
 from gangsched.manifests.dumps.observations import OBSERVED_KINDS
 from gangsched.manifests.reading.context import OperatorGangs
+from gangsched.manifests.reading.files import Loaded
 from gangsched.manifests.reading.sources import Source
 from gangsched.notes import NoteLog, as_warning, print_note
 from gangsched.why.input_notes import (
@@ -49,9 +50,11 @@ def apply_files(
     progress = Progress()
     try:
         with engine.api_server.applying() as batch:
-            loaded = read_files(
-                paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=first
-            )
+            loaded = Loaded((), (), {})
+            if paths or first:
+                loaded = read_files(
+                    paths, decoder=decoder, now=engine.now, beside=made, progress=progress.reading, first=first
+                )
             batch.add((*made, *loaded.objects), replace=True)
     finally:
         progress.end()

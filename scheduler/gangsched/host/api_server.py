@@ -16,6 +16,7 @@ from attrs import evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.model.decisions import Evict
+from gangsched.host.assumed_claims import AssumedClaims
 from gangsched.host.daemon_sets import DaemonSets
 from gangsched.host.default import Host
 from gangsched.host.jobs.completions import Completions
@@ -43,6 +44,7 @@ from gangsched.host.server.updates import merged, sharing_equal_parts, with_crea
 from gangsched.host.time.clock import Progress
 from gangsched.host.time.expiring_refusals import ExpiringRefusals
 from gangsched.manifests import Decoder
+from gangsched.manifests.claims.assumed import is_assumed
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.observations import observe
 from gangsched.manifests.dumps.server import is_from_server
@@ -105,6 +107,8 @@ class ApiServer:
         self.deadlines = Deadlines(host, self.lifecycle, self.job_ends, decoder.context)
         self.lifecycle.add_controller(self.job_ends)
         self.lifecycle.add_controller(self.deadlines)
+        self.assumed_claims = AssumedClaims(host, self.admission, decoder.context)
+        self.lifecycle.add_controller(self.assumed_claims)
         self.expiring_refusals = ExpiringRefusals(self._core)
         if ExpiringRefusals.is_needed(self._core):
             self.lifecycle.add_controller(self.expiring_refusals)
@@ -504,6 +508,8 @@ class ApiServer:
         core = self._core
         self._catch_up_on(obj)
         known = core.known(obj)
+        if known is not None and is_assumed(obj):  # the template that a ComputeDomain names exists already
+            return
         if isinstance(known, Pod) and isinstance(obj, Pod):
             obj = sharing_equal_parts(known, obj)
             if not replace and obj.workload is None:  # kubectl apply keeps the ownerReferences

@@ -635,6 +635,13 @@ class Lifecycle:
                 self._core.add(pod.with_status(_SUCCEEDED))
         if departure.root is not None:
             self._remove_groups(departure.root)
+            if self._grove is not None and pods:
+                self._end_jobs_of(self._grove.ending_with(pods[0], self.jobs))
+
+    def _end_jobs_of(self, pods: Iterable[Pod]) -> None:
+        """End the jobs that run as a whole with these pods, as if their duration had passed."""
+        for root in dict.fromkeys(filter(None, (self.clock.job_of(pod.key) for pod in pods))):
+            self._end_work(self.clock.take(root))
 
     def _remove_groups(self, key: EntityKey) -> None:
         """Remove the groups of a job that has ended. Volcano would admit an empty one again, and keep room for it."""

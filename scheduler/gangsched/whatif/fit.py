@@ -104,11 +104,11 @@ class _Copies:
     def __init__(self, engine: Simulator, workload: Sequence[Source]) -> None:
         if STDIN in workload:
             raise GangschedError("--fit reads its input twice, so it cannot use standard input; name a file")
-        self._engine = engine
+        self._engine, self._nodes = engine, engine.core.world.nodes
         self._built = [each for each in workload if isinstance(each, Pod | Group)]
         self._texts = [] if len(self._built) == len(workload) else texts_of("--fit", workload)
         if self._texts:
-            read_files([], first=self._texts, decoder=engine.decoder)  # reports errors with their lines
+            read_files([], first=self._texts, decoder=engine.decoder, known_nodes=self._nodes)  # an error has its line
         self._manifests = list(_manifests(self._texts))
         self._copy = cache(lambda number: self._read(number, engine.decoder))
 
@@ -121,7 +121,9 @@ class _Copies:
             return Caveats(self._engine).of(_pods_in(self._built))
         fork = self._engine.fork()
         with fork.api_server.applying(resubmit=True) as batch:
-            objects = read_files([], first=self._texts, decoder=fork.decoder, now=fork.now).objects
+            objects = read_files(
+                [], first=self._texts, decoder=fork.decoder, now=fork.now, known_nodes=self._nodes
+            ).objects
             if not _pods_in(objects):  # a workload from a cluster gets none, but its copies do
                 objects = self._read(0, fork.decoder)
             batch.add(objects, replace=True)
@@ -175,7 +177,9 @@ class _Copies:
         text = io.StringIO(json.dumps(copy, default=str))
         decoder.context.reads_copies = True
         try:
-            return read_files([STDIN], decoder=decoder, stdin=text, now=self._engine.now).objects
+            return read_files(
+                [STDIN], decoder=decoder, stdin=text, now=self._engine.now, known_nodes=self._nodes
+            ).objects
         finally:
             decoder.context.reads_copies = False
 

@@ -217,12 +217,16 @@ class Caveats:
 
     def of_gates(self, pods: Sequence[Pod]) -> list[str]:
         """The caveats of the controllers that admit the pods. Some arise only when the pods start."""
-        return [text for gate in self._engine.api_server.admission.gates for text in gate.caveats_of(pods)]
+        api = self._engine.api_server
+        of_gates = (text for gate in api.admission.gates for text in gate.caveats_of(pods))
+        return [*of_gates, *api.assumed_claims.caveats_of(pods)]
 
     def of_all_gates(self) -> list[str]:
         """The same for all pods, since a pod that runs by an estimate changes the room for every other one."""
-        admission = self._engine.api_server.admission
-        return self.of_gates([*self._view.pods.values(), *admission.held.values()]) if admission.gates else []
+        api = self._engine.api_server
+        if not api.admission.gates and not api.assumed_claims.surprises():
+            return []
+        return self.of_gates([*self._view.pods.values(), *api.admission.held.values()])
 
     def _of_newer_kueue(self, pods: Sequence[Pod]) -> Iterator[str]:
         """Another job may have made a rule of Kueue 0.20 matter since these pods were queued."""

@@ -17,6 +17,7 @@ from gangsched.why.remedies.effort import OutOfWork
 from gangsched.why.remedies.proof import RAISES_OF_KUEUE, Prover, settled
 from gangsched.why.remedies.submitting import frozen_minimum, manifest_edits, resubmission
 from gangsched.why.state.cluster import Cluster, Finding
+from gangsched.why.state.jobs import Goal
 from gangsched.why.state.other_victims import evicts_node_by_node, other_victims
 from gangsched.why.table import row_of
 from gangsched.why.wording import counted, listed
@@ -51,6 +52,30 @@ def search_remedies(
         remedies = [*pair, *remedies]
     remedies = [_for_user(prover, remedy) for remedy in remedies]
     return sorted(remedies, key=_rank), [*lines, *_withheld_quota(prover, remedies)]
+
+
+def for_all_gangs(cluster: Cluster, finding: Finding, prover: Prover, remedies: Sequence[Remedy]) -> list[Remedy]:
+    """Return the ``remedies`` of one gang, with one that starts all gangs of the ``prover``'s goal, if one is found."""
+    count = len(prover.goal.parts)
+    note = f"; this starts all {count:,} waiting gangs" if count > 1 else f"; this starts {prover.goal.job.name}"
+    for_one = [each for each in remedies if each.kind not in _LAST_RESORTS]
+    # New nodes answer the question of size, so they are preferred to a remedy that takes other jobs' place.
+    for_one = [each for each in for_one if each.kind in _NEW_NODES] or for_one
+    if enough := next((each for each in for_one if prover.starts_job(each)), None):
+        return [evolve(each, text=each.text + note) if each is enough else each for each in remedies]
+    found = (
+        _first_proved(add_nodes(cluster, finding, prover), prover) if add_nodes in row_of(finding).remedies else None
+    )
+    found = found or next((each for each in _search(cluster, finding, prover) if each.kind not in _LAST_RESORTS), None)
+    found = found or next(iter(_find_pair(finding, prover, None, ())[0]), None)
+    if found is None:
+        return list(remedies)
+    found = _for_user(prover, found)
+    # The count for one of several optional gangs depends only on its place among them.
+    pod = prover.goal.pending[0]
+    is_optional = cluster.kinds.with_role_of(pod).is_in_optional_gang(pod)
+    kept = [each for each in remedies if not (is_optional and each.kind == found.kind)]
+    return sorted([*kept[: MAX_REMEDIES - 1], evolve(found, text=found.text + note)], key=_rank)
 
 
 def _withheld_quota(prover: Prover, remedies: Sequence[Remedy]) -> list[str]:
@@ -172,12 +197,19 @@ def _sequels(
         if first.kind in (*_LAST_RESORTS, "pair") or prover.effort.ends_search():
             continue
         cluster = Cluster(prover.outcome(first.change))
-        job = cluster.jobs.by_name.get(prover.goal.job.name)
-        if job is None or not (goal := cluster.jobs.goal(job, part)).pending:
+        if (goal := _goal_in(cluster, prover.goal, part)) is None or not goal.pending:
             continue
-        then = diagnose(cluster, goal)
+        then = diagnose(cluster, goal.parts[0] if goal.parts else goal)
         uncovers_cause = then.cause not in (None, finding.cause)
         yield _Sequel(first, cluster, then, uncovers_cause, prover, prover.after(first, cluster.engine, goal), before)
+
+
+def _goal_in(cluster: Cluster, goal: Goal, part: EntityKey | None) -> Goal | None:
+    """Return what is left of the goal in a changed cluster, or None if its job is gone."""
+    if goal.parts:
+        return cluster.jobs.goal_of_all(each.job.name for each in goal.parts)
+    job = cluster.jobs.by_name.get(goal.job.name)
+    return None if job is None else cluster.jobs.goal(job, part)
 
 
 def _other_victims(prover: Prover, remedy: Remedy) -> list[str]:

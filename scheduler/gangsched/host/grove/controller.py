@@ -14,6 +14,8 @@ from gangsched.host.controller import Gate, Obstacle
 from gangsched.host.default import Host
 from gangsched.host.grove.base_gangs import BaseGangs
 from gangsched.host.grove.largest_pod import refusals_of_kai
+from gangsched.host.jobs.index import JobIndex
+from gangsched.host.jobs.owners import top_owner_key
 from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM, WANTED_QUEUE
 from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG, GATE
 from gangsched.manifests.workloads.keys import workload_key
@@ -139,6 +141,13 @@ class Grove(Gate):
                     self._put(
                         evolve(pod, scheduling_gates=tuple(gate for gate in pod.scheduling_gates if gate != GATE))
                     )
+
+    def ending_with(self, pod: Pod, jobs: JobIndex) -> list[Pod]:
+        """Return the pods of the scaled gangs that end with the duration of this pod's gang, if it is a base gang."""
+        if CLIQUE_MINIMUM not in pod.annotations or BASE_GANG in pod.labels or GANG not in pod.labels:
+            return []
+        of_workload = jobs.by_top_owner().pods(top_owner_key(pod))
+        return [each for each in of_workload if each.labels.get(BASE_GANG) == pod.labels[GANG]]
 
     def pod_bound(self, key: str) -> None:
         self._bases.bind(key)

@@ -11,6 +11,7 @@ from typing import Any
 from attrs import astuple, evolve
 
 from gangsched.documents.errors import describe, invalid
+from gangsched.manifests.claims.assumed import is_assumed
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
 from gangsched_framework.custom_objects import CustomObject
@@ -145,6 +146,8 @@ def merged(current: ClusterObject, new: ClusterObject) -> ClusterObject:
     """The result of applying ``new`` as a manifest to the known object ``current``."""
     if isinstance(current, Pod) and isinstance(new, Pod):
         return updated_pod(current, new)
+    if is_assumed(current):
+        return new
     if isinstance(current, Node) and isinstance(new, Node):
         return updated_node(current, new)
     if isinstance(current, PodGroup | CompositePodGroup) and isinstance(new, PodGroup | CompositePodGroup):

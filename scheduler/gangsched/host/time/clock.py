@@ -468,13 +468,19 @@ class Clock:
             if victim_uid:
                 departures.append(Departure([key], victim_uid))
                 continue
-            work = self._works.pop(key)
-            for member in work.members:
-                del self._work_of[member]
-            departures.append(Departure(sorted(work.members), root=work.root))
-            work.running.clear()
-            self._tell(work)
+            departures.append(self.take(key))
         return sorted(departures, key=lambda each: (each.keys[0], each.victim_uid))
+
+    def take(self, key: str) -> Departure:
+        """Remove the work of this root group or pod, whether or not it is due, and return its departure."""
+        work = self._works.pop(key)
+        for member in work.members:
+            del self._work_of[member]
+        self._changed.pop(work, None)
+        self._broken.pop(work, None)
+        work.running.clear()
+        self._tell(work)
+        return Departure(sorted(work.members), root=work.root)
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from itertools import chain
 from operator import attrgetter
 
+from gangsched.manifests.claims.assumed import are_made_up, is_assumed
 from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.reading.context import Context
 from gangsched_framework.claims.devices import (
@@ -18,7 +20,7 @@ from gangsched_framework.claims.devices import (
 from gangsched_framework.claims.of_pod import resource_claims, volume_claims
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim, StorageClass
-from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.objects import ClusterObject, Node, Pod
 from gangsched_framework.pod_spec import VolumeRequest
 from gangsched_framework.state.object_store import T, kind_in_store
 
@@ -26,14 +28,19 @@ _VOLUMES = "pvc,pv,storageclasses,csinodes,csidrivers,csistoragecapacities,volum
 _DEVICES = "resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses"
 
 
-def with_claims_first(context: Context, objects: list[ClusterObject]) -> list[ClusterObject]:
+def with_claims_first(
+    context: Context, objects: list[ClusterObject], nodes: Iterable[Node] = ()
+) -> list[ClusterObject]:
     """Order ``objects`` so that volumes come before their claims, and claims before pods. Also check their references.
 
-    The order matters because the simulated controllers act on each object at once.
+    The order matters because the simulated controllers act on each object at once. ``nodes`` are those that exist
+    beside ``objects``.
     """
-    stored = {(kind_in_store(obj), obj.key): obj for obj in objects if isinstance(obj, Stored)}
+    real_last = sorted((obj for obj in objects if isinstance(obj, Stored)), key=lambda obj: not is_assumed(obj))
+    stored = {(kind_in_store(obj), obj.key): obj for obj in real_last}
     pods = [obj for obj in objects if isinstance(obj, Pod) and obj.spec.has_claims and not obj.terminal]
-    _References(context, list(stored.values())).check(pods)
+    assumes_volumes = bool(pods) and are_made_up(chain(nodes, (obj for obj in objects if isinstance(obj, Node))))
+    _References(context, list(stored.values()), assumes_volumes=assumes_volumes).check(pods)
     if not stored:
         return objects
     _warn_of_incomplete_pools(context, [obj for obj in stored.values() if isinstance(obj, ResourceSlice)])
@@ -79,14 +86,14 @@ def _rank(obj: Stored) -> int:
 class _References:
     """Warns, once for each kind, about objects that pending pods refer to and the input lacks.
 
-    A kind that an earlier read held is not checked.
+    A kind that an earlier read held is not checked. With ``assumes_volumes``, no volume claim is checked.
     """
 
-    def __init__(self, context: Context, stored: Sequence[Stored]) -> None:
-        self._context = context
+    def __init__(self, context: Context, stored: Sequence[Stored], *, assumes_volumes: bool) -> None:
+        self._context, self._assumes_volumes = context, assumes_volumes
         self._stored = {(type(obj), obj.key): obj for obj in stored}
         self._earlier = set(context.claim_kinds)
-        context.claim_kinds.update((type(obj).__name__, None) for obj in stored)
+        context.claim_kinds.update((type(obj).__name__, None) for obj in stored if not is_assumed(obj))
 
     def check(self, pods: Sequence[Pod]) -> None:
         created = {f"{p.namespace}/{t.claim_name(p.name)}": t.request for p in pods for t in p.spec.claim_templates}
@@ -95,11 +102,12 @@ class _References:
             if pod.node_name:
                 self._check_assigned(pod)
                 continue
-            for key in volume_claims(pod):
+            for key in () if self._assumes_volumes else volume_claims(pod):
                 self._check_volume(key, created.get(key))
             for key, template in resource_claims(pod).items():
                 if template:
-                    found = self._find(ResourceClaimTemplate, f"{pod.namespace}/{template}") is not None
+                    known = self._find(ResourceClaimTemplate, f"{pod.namespace}/{template}")
+                    found = known is not None and not is_assumed(known)
                 else:
                     found = (claim := self._find(ResourceClaim, key)) is not None and claim.allocation is None
                 if found and (hint := self._hint(DeviceClass) or self._hint(ResourceSlice)):

@@ -33,7 +33,7 @@ from gangsched.manifests.reading.sources import Source, open_sources, shown, unr
 from gangsched.manifests.reading.unread import note_lost
 from gangsched.manifests.workloads.keys import key_of, key_of_manifest
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import ClusterObject, HyperNode, Pod
+from gangsched_framework.objects import ClusterObject, HyperNode, Node, Pod
 
 Progress = Callable[[str, int, float], None]
 """A callback that gets a source's name, the number of objects read so far, and the fraction of its text parsed."""
@@ -109,7 +109,10 @@ def read_files(
                 where=", ".join(map(shown, paths)),
             )
         reading.snapshots.note_facts()
+        beside = list(beside)
         objects = reading.objects(beside, ReferenceChecks(known_nodes=known_nodes, known_queues=known_queues))
+        nodes = chain(beside, known_nodes.values() if isinstance(known_nodes, Mapping) else ())
+        objects = with_claims_first(decoder.context, objects, (obj for obj in nodes if isinstance(obj, Node)))
     if unread := unread_folders(paths):
         more = f" ({len(unread) - 1} more)" if len(unread) > 1 else ""
         decoder.tell(f"{shown(unread[0])}: subfolders are not read; name them with -f{more}")
@@ -254,7 +257,7 @@ class _Reading:
         warn_of_unequal_policies(self._context, objects)
         for warning in (*checks.warnings(), *check_tree(hypernodes)):
             self._decoder.tell(warning)
-        return with_claims_first(self._context, links.resolved(objects))
+        return links.resolved(objects)
 
     def _decode(self, place: _Place, manifest: Raw) -> list[ClusterObject]:
         try:

@@ -9,6 +9,7 @@ from attrs import frozen
 
 from gangsched.documents.errors import closest, describe, found, invalid, printable
 from gangsched.manifests.claims import devices, volumes
+from gangsched.manifests.claims.assumed import read_compute_domain
 from gangsched.manifests.dumps.snapshots import is_snapshot_item
 from gangsched.manifests.objects.cluster import (
     read_disruption_budget,
@@ -151,6 +152,9 @@ KINDS = (
     ),
 )
 
+_COMPUTE_DOMAIN = _kind("ComputeDomain", "resource.nvidia.com/v1beta1", read_compute_domain, shape="CustomWorkload")
+"""It is not among ``KINDS``, so that a plugin may still declare the kind, and read it instead."""
+
 CLASS_KINDS = frozenset(
     {"LimitRange", "PriorityClass", "RuntimeClass", "TrainingRuntime", "ClusterTrainingRuntime", "Workload"}
     | {"ClusterQueue", "Cohort", "LocalQueue", "ResourceFlavor", "Topology"}
@@ -178,7 +182,7 @@ A kind of these groups that is not here or in ``KINDS`` is a mistake.
 def _by_api(kinds: WorkloadKinds) -> Mapping[tuple[str, str], Kind]:
     custom = (_custom_kind(each, read_custom_object) for each in kinds.custom.values())
     referenced = (_custom_kind(each, read_referenced) for each in kinds.referenced.values())
-    every = (*KINDS, *custom, *referenced, *map(_workload_kind, kinds))
+    every = (*KINDS, _COMPUTE_DOMAIN, *custom, *referenced, *map(_workload_kind, kinds))
     return {(api, kind.scope.kind): kind for kind in every for api in kind.api_versions}
 
 
@@ -231,7 +235,7 @@ def kind_of(context: Context, manifest: Raw) -> Kind | None:
 
 def _skips_other_versions(context: Context, group: str, name: str) -> bool:
     """Whether a known kind in an unknown API version is skipped. Otherwise it is an error."""
-    if name == "Workload" or group == "resource.k8s.io" or (context.from_server and group):
+    if name == "Workload" or group in ("resource.k8s.io", _COMPUTE_DOMAIN.group) or (context.from_server and group):
         return True
     return any(kind.group == group and kind.skips_other_versions for kind in context.kinds)
 

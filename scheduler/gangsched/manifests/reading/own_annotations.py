@@ -11,6 +11,7 @@ from gangsched_framework.durations import TIME_LEFT, TIME_LIMIT, parse_duration
 from gangsched_framework.errors import path_text
 from gangsched_framework.job_columns import ROW as ROW
 from gangsched_framework.objects import ClusterObject, Group, Pod
+from gangsched_framework.profile import WANTED_QUEUE as WANTED_QUEUE
 
 PREFIX = "gangsched.dev/"
 
@@ -58,9 +59,10 @@ SHOWN_QUEUE = f"{PREFIX}shown-queue"
 """A replay without Kueue gives this to a history's pods: the LocalQueue under which the results show their job."""
 
 CLIQUE_MINIMUM = f"{PREFIX}clique-minimum"
-"""On each pod that gangsched creates for Grove or Dynamo, and on no other: the ``minAvailable`` of its clique."""
-WANTED_QUEUE = f"{PREFIX}wanted-queue"
-"""On the root group of their gangs for KAI, or on a pod without one: the queue to use if a Queue has that name."""
+"""On each pod of a set or graph of the input, and on no other: the ``minAvailable`` of its clique."""
+
+MADE_UP = f"{PREFIX}made-up"
+"""On a node that comes from a shape such as ``4x8gpu``, and so from no cluster."""
 
 _READ_ON = {
     DURATION: ("Pod", "PodGroup", "CompositePodGroup"),

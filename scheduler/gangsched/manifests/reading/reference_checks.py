@@ -6,6 +6,7 @@ from collections.abc import Callable, Container, Iterator
 
 from attrs import define, field, frozen
 
+from gangsched.manifests.claims.assumed import is_assumed
 from gangsched.manifests.reading.expansion import identity_of
 from gangsched_framework.objects import DEFAULT_QUEUE, ClusterObject, Node, Pod, Queue
 
@@ -38,6 +39,8 @@ class ReferenceChecks:
 
     def add(self, obj: ClusterObject, where: str, place: Callable[[], str]) -> None:
         """Record an object. ``where`` is its file, and ``place()`` returns its file and line."""
+        if is_assumed(obj):  # the real object may stand beside it
+            return
         identity = identity_of(obj)
         before = self._given.get(identity, 0)
         self._given[identity] = before + 1

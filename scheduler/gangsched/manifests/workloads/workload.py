@@ -231,7 +231,7 @@ class Workload:
     def find(self, kind: CustomKind, name: str) -> Raw | None:
         """Return the manifest of another object of the input, or None. It may stand before or after the workload.
 
-        An object that a later request or a later line of a trace adds is not found.
+        An object that a later request or a later instant of a trace adds is not found.
 
         ``kind`` must be among the ``referenced_kinds``. A namespaced object is looked up in the workload's namespace.
         """

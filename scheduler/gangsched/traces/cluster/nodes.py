@@ -17,6 +17,7 @@ from gangsched.manifests.objects.pools import HOSTNAME
 from gangsched.manifests.objects.pools import MOST_NODES as MOST_NODES
 from gangsched.manifests.reading.amounts import amount_of
 from gangsched.manifests.reading.names import require_qualified
+from gangsched.manifests.reading.own_annotations import MADE_UP
 from gangsched.manifests.reading.sources import STDIN
 from gangsched.traces.cluster.node_list import AMPLE, ListedNode, is_table, open_node_list, read_node_list
 from gangsched.traces.cluster.shape_labels import (
@@ -98,11 +99,12 @@ def node_of_shape(shape: str, limit_pods: bool) -> tuple[Node, dict[str, int]]:
             raise invalid(f"the label {label} is set twice; give it once in the node shape")
     allocatable = shape_of(",".join(amounts), limit_pods) if amounts else _allocatable({}, limit_pods)
     node = _node("", allocatable, "".join(models), dict.fromkeys(partition_names(",".join(partitions))))
-    return evolve(node, labels={**node.labels, **labels}), per_domain
+    return evolve(node, labels={**node.labels, **labels}, annotations={MADE_UP: "true"}), per_domain
 
 
 def _named(model: Node, name: str) -> Node:
-    return Node(name, f"Node|{name}#1", labels={**model.labels, HOSTNAME: name}, allocatable=model.allocatable)
+    labels = {**model.labels, HOSTNAME: name}
+    return Node(name, f"Node|{name}#1", labels=labels, annotations=model.annotations, allocatable=model.allocatable)
 
 
 def named_nodes(

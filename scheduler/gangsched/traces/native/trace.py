@@ -38,6 +38,7 @@ from gangsched.traces.native.json_lines import parse_line
 from gangsched.traces.native.later_lines import LineIndex
 from gangsched.traces.native.objects import NativeObjects, identity_in
 from gangsched.traces.native.read_ahead import read_ahead
+from gangsched.traces.native.same_instant import with_referenced_first
 from gangsched.traces.native.siblings import Siblings
 from gangsched.traces.native.varied_events import MovableJobs
 from gangsched.traces.reading import TraceText
@@ -135,6 +136,9 @@ class NativeTrace:
             return []
 
     def _events_as_written(self) -> Iterator[TraceEvent]:
+        return with_referenced_first(self._events_of_lines(), self._decoder.context.kinds)
+
+    def _events_of_lines(self) -> Iterator[TraceEvent]:
         if self._header.recorded:
             self._lines = self._whole_lines(self._lines)
         while (numbered := next(self._lines, None)) is not None:  # `_search_ahead` may replace the iterator

@@ -17,7 +17,7 @@ from gangsched.why.evidence.victims import failure_lines, victim_lines
 from gangsched.why.forecast import forecast, forecast_doubts
 from gangsched.why.model import Answer, Forecast
 from gangsched.why.remedies.proof import Prover
-from gangsched.why.search import search_remedies
+from gangsched.why.search import for_all_gangs, search_remedies
 from gangsched.why.state.cluster import Finding
 from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.state.queues import never_admits
@@ -64,6 +64,13 @@ def cause_and_remedies(case: Case) -> Answer:
     prover = Prover(case.given, after_run.engine, goal)
     proved, next_cause = search_remedies(after_run, finding, prover, case.part)
     finding.details += next_cause
+    of_all = after_run.jobs.goal_of_all(job.name for job in waiting) if case.part is None else None
+    if of_all is not None and any(each.job is not goal.job for each in of_all.parts):
+        for_all = Prover(case.given, after_run.engine, of_all)
+        first = finding if of_all.parts[0].job is goal.job else diagnose(after_run, of_all.parts[0])
+        proved = for_all_gangs(after_run, first, for_all, proved)
+        prover.effort.trials += for_all.effort.trials
+        prover.effort.stopped_early |= for_all.effort.stopped_early
     remedies = (evolve(remedy, assumes=case.question.assumed) for remedy in proved)
     start = _forecast(case, goal, finding)
     if start is not None and start.starts_in_seconds is not None:

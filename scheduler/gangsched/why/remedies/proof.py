@@ -141,6 +141,13 @@ class Prover:
         """The remedy as the user would make it, with its evictions; None if it does not start the job."""
         return self._result(self._trial(remedy, start))
 
+    def starts_job(self, remedy: Remedy) -> bool:
+        """Whether a remedy that another prover has found meets this prover's goal too."""
+        self.effort.trials += 1
+        with suppress(OutOfWork):
+            return self._tried(remedy, None).usable
+        return False
+
     def smallest(self, make: Callable[[int], Remedy], guess: int, most: int, *, per_node: float = 0) -> Remedy | None:
         """The remedy of the smallest size from 1 to ``most`` that works.
 
@@ -324,7 +331,8 @@ class Prover:
 
     def _victims(self, fork: Simulator) -> tuple[str, ...]:
         """The pods that the trial evicts for this job, or that are not evicted without the change."""
-        own = {self.goal.job.root, *(pod.entity_key for pod in self.goal.job.pods)}
+        roots = (each.job.root for each in (self.goal, *self.goal.parts))
+        own = {*roots, *(pod.entity_key for pod in self.goal.job.pods)}
         new = ((key, by) for key, by in fork.evicted.items() if key not in self.engine.evicted)
         return tuple(sorted(key for key, by in new if by in own or key not in self._evicted_anyway))
 
@@ -343,7 +351,8 @@ class Prover:
         """The other jobs with a pod that is bound without the change, and waits with it."""
         find = fork.api_server.admission.pod
         waiting = (pod for pod in self._bound_anyway if (now := find(pod.key)) is not None and not now.node_name)
-        return tuple(sorted({self.given.jobs.of_pod(pod).name for pod in waiting} - {self.goal.job.name}))
+        own = {each.job.name for each in (self.goal, *self.goal.parts)}
+        return tuple(sorted({self.given.jobs.of_pod(pod).name for pod in waiting} - own))
 
     def _every_role_runs(self, fork: Simulator) -> bool:
         """Whether each role has a bound pod. Pods without a role label are grouped by workload, requests and images."""
