@@ -19,11 +19,9 @@ from gangsched.notes import Tell, as_warning
 from gangsched.replay.options import ReplayOptions, nanoseconds, timed_changes
 from gangsched.replay.playing.player import ReplayResult, Stop
 from gangsched.replay.queues import ONLY_UNDER_KUEUE
+from gangsched.traces.plain_manifests import is_about_a_class
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import ClusterObject, Node, Pool
-
-_CLASS_FIELDS = frozenset({"priorityClassName", "runtimeClassName", "runtimeRef"})
-"""The fields that name a class, which the trace may add before the change applies."""
 
 
 class Changes:
@@ -86,7 +84,7 @@ def _read(text: str, sources: Sequence[Source], engine: Engine, *, strict: bool 
         with reader.api_server.planning():
             return reader.api_server.read(f"at {text}", [deleted_by_watch(each) or each for each in sources])
     except InputError as problem:
-        if strict and not _CLASS_FIELDS.isdisjoint(problem.path):
+        if strict and is_about_a_class(problem):  # the trace may add that class before the change applies
             return _read(text, sources, engine, strict=False)
         if not any(isinstance(each, str | os.PathLike) for each in sources):
             problem.where = f"at {text}"

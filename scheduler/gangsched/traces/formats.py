@@ -31,10 +31,16 @@ from gangsched.traces.lists.workload_list import FORMAT as WORKLOADS
 from gangsched.traces.lists.workload_list import WorkloadList
 from gangsched.traces.native.event_forms import is_event_trace
 from gangsched.traces.native.trace import NativeTrace
+from gangsched.traces.plain_manifests import PlainManifests, begins_with_manifest, is_undated
 from gangsched.traces.reading import TraceText
 from gangsched.traces.tables.columns import count_known, find_columns, normal, parse_columns
 from gangsched.traces.tables.files import batsim, json_records, parquet, philly_log, sacct_json, swf
-from gangsched.traces.tables.files.foreign import name_json, refuse_known_format
+from gangsched.traces.tables.files.foreign import (
+    name_json,
+    refuse_known_format,
+    refuse_kwoks_recording,
+    refuse_recording,
+)
 from gangsched.traces.tables.files.rows import HEADER_WITHIN, Line, Row, Table, from_lines, from_objects
 from gangsched.traces.tables.layouts import LAYOUTS, Layout, detect_layout
 from gangsched.traces.tables.trace import TableTrace
@@ -43,6 +49,7 @@ from gangsched_framework.errors import GangschedError, InputError
 Format = str
 FORMATS: tuple[Format, ...] = ("native", *LAYOUTS)
 
+_LINES_OF_RECORDING = 30
 _JSON_LIST = re.compile(r"\[\s*($|[{\]])")
 _A_TABLE = "a job table with a header such as submit,duration,gpus (--columns maps other names)"
 
@@ -76,9 +83,15 @@ def open_trace(
     text = TraceText(complaints, stream)
     if known == "native" or (known is None and is_event_trace(text)):
         return _open_events(text, given, pod_per_gpu, kinds, objects)
+    refuse_recording(text.head(_LINES_OF_RECORDING), complaints)
     watched = known in (None, WORKLOADS) and is_watch(text) and not is_job_list(text)
-    if watched or _is_list(text, known, given):
+    is_listed, may_be_plain = watched or _is_list(text, known, given), known is None and not given
+    if is_listed or (may_be_plain and begins_with_manifest(text)):
         listed = ListText(text, is_watch=watched)
+        refuse_kwoks_recording(listed.content, complaints)
+        if may_be_plain and (not is_listed or is_undated(listed)):
+            _refuse_table_options(given, pod_per_gpu)
+            return PlainManifests(listed, kinds)
         source = _open_list(listed, known, given, pod_per_gpu, kinds)
         note_dropped(source.decoder.context.facts, sorted(listed.dropped))
         return source
@@ -113,13 +126,17 @@ def _open_events(
     kinds: WorkloadKinds,
     objects: GivenObjects | None = None,
 ) -> NativeTrace:
+    _refuse_table_options(given, pod_per_gpu)
+    return NativeTrace(text, kinds, objects)
+
+
+def _refuse_table_options(given: Mapping[str, str], pod_per_gpu: bool) -> None:
     if pod_per_gpu or given:
         raise invalid(
             "this option applies to job tables only; leave it out for an event trace, whose events already "
             "describe each pod",
             "--pod-per-gpu" if pod_per_gpu else "--columns",
         )
-    return NativeTrace(text, kinds, objects)
 
 
 def _open_text(

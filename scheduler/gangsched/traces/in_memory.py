@@ -89,8 +89,11 @@ def rows_or_stream(given: Any, complaints: Complaints, objects: GivenObjects) ->
         return None, stream(map(_without_empty_cells, items))
     if head and isinstance(head[0], Mapping) and _is_manifest(head[0].get("object")) and is_watch_event(head[0]):
         return None, stream(items)
-    if head and _is_manifest(head[0]):
-        return None, stream([{"apiVersion": "v1", "kind": "List", "items": list(items)}])
+    if head and (_is_manifest(head[0]) or isinstance(head[0], ClusterObject)):
+        listed = list(items)
+        if any(isinstance(each, ClusterObject) for each in listed):  # only an event can carry those
+            return None, stream([{"gangsched_trace": 1}, {"t": 0, "add": listed}])
+        return None, stream([{"apiVersion": "v1", "kind": "List", "items": listed}])
     return items, None
 
 

@@ -114,7 +114,7 @@ def _yaml_items(text: TraceText) -> Iterator[Line]:
         for index, item in enumerate(document if isinstance(document, list) else [document]):
             if item is not None:
                 line = lines[number, index]
-                yield line, _as_json(item, text.complaints.place(line))
+                yield line, as_json(item, text.complaints.place(line))
 
 
 def _whole_yaml(text: TraceText) -> str:
@@ -128,7 +128,7 @@ def _whole_yaml(text: TraceText) -> str:
     return f"{content.getvalue()}\n"
 
 
-def _as_json(item: object, where: str) -> str:
+def as_json(item: object, where: str) -> str:
     """Encode the item piece by piece, because aliases can make it far larger than its file."""
     encoded = StringIO()
     for piece in json.JSONEncoder().iterencode(item):

@@ -1,4 +1,4 @@
-"""Recognise the logs of schedulers that gangsched does not read, and say how to convert them."""
+"""Recognise the logs and recordings that gangsched does not read, and say what to give instead."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from gangsched.documents.errors import invalid, printable
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.tables.files import sinfo
 from gangsched.traces.tables.files.rows import Line
+from gangsched_framework.errors import InputError
 
 _CSV = "convert it to a CSV with the header name,submit,start,end,cpu,queue"
 _SACCT = "sacct -a -D -P -o JobID,Account,Partition,Submit,Eligible,Start,Elapsed,Timelimit,ReqTRES,AllocTRES,State"
@@ -37,6 +38,32 @@ _FORMATS = {
     r"qname {2,}\S+\s*$": f"the output of Grid Engine's (SGE) qacct; {_CSV}, "
     "from jobnumber, qsub_time, start_time, end_time, slots and qname",
 }
+
+_RECORDINGS = {
+    r"audit\.k8s\.io/v1.*\bauditID\b|\bauditID\b.*audit\.k8s\.io/v1": "a Kubernetes audit log",
+    r"""(\A|[\s"'{]|[\udc80-\udcff])tracked(Objects|_objects)(["']?:|[\udc80-\udcff])""": "a trace of SimKube",
+    r'"event": ?"(Add|Update|Delete)",\s*"resource": ?\{': "a recording of kube-scheduler-simulator",
+}
+_KWOK = "action.kwok.x-k8s.io/"
+_OF_KWOK = re.compile(rf"""apiVersion["']?: *["']?{re.escape(_KWOK)}""")
+
+
+def refuse_recording(head: str, complaints: Complaints) -> None:
+    """Raise InputError if the text begins like another tool's recording of a cluster."""
+    for pattern, name in _RECORDINGS.items():
+        if re.search(pattern, head, re.DOTALL):
+            raise _not_read(name, complaints)
+
+
+def refuse_kwoks_recording(content: str, complaints: Complaints) -> None:
+    """Raise InputError for kwok's recording. It begins like a dump, and its changes may come anywhere later."""
+    if _KWOK in content and _OF_KWOK.search(content):
+        raise _not_read("a recording of kwok", complaints)
+
+
+def _not_read(name: str, complaints: Complaints) -> InputError:
+    fix = "use gangsched record to record a cluster, or write the changes as an event trace"
+    return complaints.at(0, invalid(f"this looks like {name}, and gangsched does not read that format; {fix}"))
 
 
 def refuse_known_format(head: Sequence[Line], complaints: Complaints) -> None:

@@ -1,0 +1,98 @@
+"""Plain manifests replay from time 0, and the recordings of other tools are refused by name."""
+
+import gzip
+import hashlib
+import json
+
+import pytest
+import yaml
+
+from gangsched import GangschedError, compare, replay_trace
+from gangsched_framework.testing import make_node, make_pod
+from tests.pool_manifests import job
+from tests.scheduler.replay.traces import node
+
+HIGH = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
+JOBS = [job("b", seconds=100), job("a", seconds=100, priorityClassName="high"), HIGH]
+LIST = {"apiVersion": "v1", "kind": "List", "items": JOBS}
+FORMS = {
+    "documents": yaml.safe_dump_all(JOBS),
+    "from Helm": "---\n# Source: chart/jobs.yaml\n" + yaml.safe_dump_all(JOBS) + "---\n",
+    "from a dry run": yaml.safe_dump_all(JOBS).replace("\nmetadata:\n", "\nmetadata:\n  creationTimestamp: null\n"),
+    "from Windows": "\ufeff" + yaml.safe_dump_all(JOBS).replace("\n", "\r\n"),
+    "a YAML list": yaml.safe_dump(LIST),
+    "a JSON list": json.dumps(LIST, indent=2),
+    "a JSON array": json.dumps(JOBS, indent=2),
+    "JSON lines": "\n".join(map(json.dumps, JOBS)),
+}
+
+
+def replayed(tmp_path, content, **options):
+    path = tmp_path / "input"
+    path.write_bytes(content if isinstance(content, bytes) else content.encode())
+    return replay_trace(path, **{"nodes": "1x8gpu", "policy": "fifo", **options})
+
+
+def waits(replay):
+    return {each["id"].split("/")[-1][0]: each["queued"] for each in replay.whole_jobs}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_every_form_arrives_at_time_0(tmp_path, form):
+    assert waits(replayed(tmp_path, FORMS[form])) == {"b": 0, "a": 100}
+
+
+def test_a_program_may_give_manifests_or_objects():
+    assert waits(replay_trace(JOBS, "1x8gpu", policy="fifo")) == {"b": 0, "a": 100}
+    assert replay_trace([node("n1"), make_node("n2").obj(), make_pod("p").obj()]).bindings == {"default/p": "n1"}
+
+
+def test_the_run_folder_has_the_hash_of_the_file(tmp_path):
+    replayed(tmp_path, content := gzip.compress(FORMS["documents"].encode()), out=tmp_path / "run")
+    run = json.loads((tmp_path / "run/run.json").read_text())
+    assert run["inputs"][0]["sha256"] == hashlib.sha256(content).hexdigest()
+
+
+def test_every_scheduler_gets_the_jobs():
+    runs = compare(JOBS, policies=["kube", "volcano", "kueue"], nodes="1x8gpu", processes=1).runs
+    assert all(100 <= run.summary["queued_seconds"]["max"] <= 111 for run in runs)
+
+
+@pytest.mark.parametrize(
+    ("content", "error"),
+    [
+        (FORMS["documents"].replace("parallelism: 1", "parallelism: x"), r"input:\d+: .*/b: spec.parallelism"),
+        (yaml.safe_dump_all(JOBS[:2]), r"input:\d\d: .*priorityClassName"),
+        (FORMS["documents"] + "---\n5\n", r"input:\d\d: found .*5, but expected an object"),
+        (yaml.safe_dump(node("n1")), "only objects of kind Node.*--nodes"),
+    ],
+)
+def test_a_fault_is_named_with_its_place(tmp_path, content, error):
+    with pytest.raises(GangschedError, match=error):
+        replayed(tmp_path, content)
+
+
+DUMPED = node("n1") | {"metadata": {"name": "n1", "uid": "u", "creationTimestamp": "2026-01-01T00:00:00Z"}}
+AUDITED = {"kind": "Event", "apiVersion": "audit.k8s.io/v1", "level": "Metadata", "auditID": "a", "verb": "create"}
+RECORD = {"time": "2026-01-01T00:00:00Z", "event": "Add", "resource": DUMPED}
+PATCH = {"apiVersion": "action.kwok.x-k8s.io/v1alpha1", "kind": "ResourcePatch", "durationNanosecond": 5}
+SIMKUBE = {"version": 2, "config": {"trackedObjects": {}}, "events": [{"ts": 1, "applied_objs": JOBS}]}
+
+
+@pytest.mark.parametrize(
+    ("content", "name"),
+    [
+        (json.dumps(AUDITED), "audit log"),
+        (json.dumps({"kind": "EventList", "apiVersion": "audit.k8s.io/v1", "items": [AUDITED]}, indent=2), "audit log"),
+        (json.dumps(RECORD), "kube-scheduler-simulator"),
+        (json.dumps([RECORD], indent=2), "kube-scheduler-simulator"),
+        (yaml.safe_dump_all([*[DUMPED] * 200, PATCH]), "kwok"),
+        (yaml.safe_dump(PATCH), "kwok"),
+        (json.dumps(SIMKUBE), "SimKube"),
+        (b"\x85\xa7version\x02\xa6config\x81\xaetrackedObjects\x80\xa6events\x90", "SimKube"),
+    ],
+    ids=range(8),
+)
+def test_another_tools_recording_is_refused_by_name(tmp_path, content, name):
+    with pytest.raises(GangschedError, match=f"{name}, and gangsched does not read that format"):
+        replayed(tmp_path, content)
