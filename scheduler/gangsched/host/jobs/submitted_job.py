@@ -171,6 +171,9 @@ class SubmittedJob:
     """The lost pods that still count towards its size, each with whether a new pod of any name would replace it."""
     done_pods: int = 0
     """The pods with a duration of their own that have succeeded, and whose place no new pod has taken."""
+    below_full_size_after_end: int = 0
+    delay_after_end: int = 0
+    """The time, plain and weighted, for which pods have waited after ``end``. It counts if that end is taken back."""
 
     @property
     def size(self) -> int:
@@ -209,15 +212,21 @@ class SubmittedJob:
 
     def time_below_full_size(self, now: int) -> int:
         """Return how long the job has had its minimum while another of its pods waited or was lost, up to ``now``."""
-        since = self.below_full_size_since
-        return self.below_full_size + (0 if since is None else max(0, now - since))
+        return self.below_full_size + self._since_last_update(self._until(now))[0]
 
     def weighted_time_below_full_size(self, now: int) -> int:
         """Return that time, with each moment weighted by the fraction of its pods that waited or were lost."""
+        return self.delay_below_full_size + self._since_last_update(self._until(now))[1]
+
+    def _until(self, now: int) -> int:
+        return now if self.end is None else min(now, self.end.time)
+
+    def _since_last_update(self, now: int) -> tuple[int, int]:
+        """Return the time below full size that is not yet counted, plain and weighted."""
         if self.below_full_size_since is None:
-            return self.delay_below_full_size
+            return 0, 0
         elapsed, (present, size) = max(0, now - self.below_full_size_since), self.present_of_size
-        return self.delay_below_full_size + elapsed - elapsed * present // size  # rounded like the clock's progress
+        return elapsed, elapsed - elapsed * present // size  # rounded like the clock's progress
 
     def update(self, now: int) -> None:
         """Bring the job's start, end and spans up to date with its pods."""
@@ -230,6 +239,7 @@ class SubmittedJob:
                 self.end = end
         if self.started is not None:
             self._update_spans(now)
+            self._update_time_below_full_size(now)
         self.has_waiting_pods = self.pods > self.running
 
     def _update_spans(self, now: int) -> None:
@@ -241,10 +251,22 @@ class SubmittedJob:
             self.queued_since = None
         if is_short and self.queued_since is None:
             self.queued_since = now
-        if self.below_full_size_since is not None:
-            self.below_full_size += now - self.below_full_size_since
-            self.delay_below_full_size = self.weighted_time_below_full_size(now)
-        is_below_full_size = is_active and self.has_minimum and (has_waiting_pods or self.lost > 0)
+
+    def _update_time_below_full_size(self, now: int) -> None:
+        """Count the time since the last update, and note how many pods are missing from now on.
+
+        A tree ends once enough children have succeeded and nothing runs. If a child that still waits starts after
+        all, that end is taken back. So the child's wait is measured meanwhile, and counts then.
+        """
+        elapsed, weighted = self._since_last_update(now)
+        self.below_full_size_after_end += elapsed
+        self.delay_after_end += weighted
+        if self._until(now) == now:
+            self.below_full_size += self.below_full_size_after_end
+            self.delay_below_full_size += self.delay_after_end
+            self.below_full_size_after_end = self.delay_after_end = 0
+        lacks_pods = self.pods > self.running or (self.lost > 0 and self.end is None)
+        is_below_full_size = self.has_minimum and lacks_pods and not self.is_end_final
         self.below_full_size_since = now if is_below_full_size else None
         if is_below_full_size:
             self.present_of_size = (self.running + self.done_pods, self.size) if self.size else (1, 1)

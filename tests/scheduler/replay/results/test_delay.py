@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import compare, replay_trace
 from gangsched_framework.durations import DURATION
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update
 
@@ -127,3 +127,77 @@ def test_an_optional_pod_that_ran_is_not_listed_as_never_placed():
     replay = played(*(add(0, obj) for obj in (composite("t", 1), *children)), add(10, pod("big", "2", priority=9)))
     assert ("RAN, NOT PLACED AGAIN" in str(replay), "NEVER PLACED" in str(replay)) == (True, False)
     assert len(replay.summary["never_placed_pods"]) == 1
+
+
+def folds(*later):
+    """A tree needs one of two children, which run in turn. Between them, ``other`` takes the node for 50 s."""
+    children = [obj for name in "ab" for obj in (group(name, 1, "t"), pod(f"{name}-0", "4", name, "100s"))]
+    other = pod("other", "4", duration="50s", priority=9, preemptionPolicy="Never")
+    return [*(add(0, obj) for obj in (composite("t", 1), *children)), add(10, other), *later]
+
+
+@pytest.mark.parametrize(
+    ("later", "completion", "below_full_size", "delay"),
+    [
+        ([], 250, 150, 75),
+        (
+            [add(120, pod("b-1", "4", "b", "100s")), delete(140, "Pod", "b-1")],
+            250,
+            150,
+            60 + 20 + 10,
+        ),
+        ([delete(120, "Pod", "b-0")], 100, 100, 50),
+    ],
+    ids=["it starts", "more pods wait meanwhile", "it never starts"],
+)
+def test_a_child_that_waits_after_its_sibling_has_succeeded(later, completion, below_full_size, delay):
+    job = played(*folds(*later)).whole_jobs[0]
+    assert (job["completion"], job["below_full_size"]) == (completion, below_full_size)
+    assert job["delay"] == pytest.approx(delay, abs=0.001)
+
+
+def test_a_child_that_still_waits_at_the_end_adds_no_delay_after_its_tree_has_succeeded():
+    job = played(*folds(), until=130).whole_jobs[0]
+    assert (job["outcome"], job["ended"], job["delay"]) == ("succeeded", 100, 50)
+
+
+def test_the_redone_time_of_a_tree_is_the_sum_of_its_leaves():
+    children = [obj for name in "ab" for obj in (group(name, 1, "t"), pod(f"{name}-0", "2", name, "100s"))]
+    urgent = add(40, pod("urgent", "4", duration="20s", priority=9))
+    replay = played(*(add(0, obj) for obj in (composite("t", 2), *children)), urgent)
+    assert parts_of(replay) == (20, 0, 20 + 20)  # each of the two pods redoes 40 s, and is half of the job
+
+
+UNUSED = {"a group": [group("g", 2)], "a tree": [composite("t", 1), group("g", 2, "t")]}
+
+
+@pytest.mark.parametrize("policy", ["fifo", "volcano"])
+@pytest.mark.parametrize("objects", UNUSED.values(), ids=UNUSED)
+def test_a_native_group_that_never_gets_a_pod_is_no_job(objects, policy, tmp_path):
+    first = add(0, pod("first", "4", duration="300s"))
+    events = [first, add(200, pod("second", "4", duration="1s"))]
+    options = {"policy": policy, "causes": True, "queues": []}
+    plain, replay = (
+        played(*events, **options),
+        played(*(add(0, each) for each in objects), *events, **options, out=tmp_path / "run"),
+    )
+    assert replay.whole_jobs == plain.whole_jobs
+    assert all(replay.summary[key] == plain.summary[key] for key in ("delay_seconds", "queued_seconds", "causes"))
+    assert (replay.jobs[0]["queued"], replay.summary["never_placed"][0]["gang"]) == (0, "default/g")
+    assert compare(runs=[tmp_path / "run"], require="delay_mean<=1m").goals_met
+
+
+def test_a_job_that_awaits_admission_is_delayed_even_without_pods():
+    spec = {"minMember": 2, "minResources": {"cpu": 100}}
+    waiting = {
+        "apiVersion": "scheduling.volcano.sh/v1beta1",
+        "kind": "PodGroup",
+        "metadata": {"name": "g"},
+        "spec": spec,
+    }
+    assert parts_of(played(add(0, waiting), LAST, policy="volcano")) == (200, 0, 0)
+
+
+def test_a_tree_with_one_empty_child_still_counts():
+    objects = composite("t", 2), group("a", 1, "t"), pod("a-0", "1", "a"), group("b", 1, "t")
+    assert parts_of(played(*(add(0, each) for each in objects), LAST)) == (200, 0, 0)
