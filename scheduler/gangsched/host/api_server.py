@@ -519,10 +519,8 @@ class ApiServer:
             self.eviction_effects.removals.pop(holder_of(obj), None)
         if isinstance(obj, _POD_OR_GROUP):
             self._note_pod_or_group(obj, is_in_core=known is not None)
-        elif isinstance(obj, Node) and known is None and not obj.allocatable.pods and obj.allocatable != NOTHING:
-            self._decoder.tell(
-                "a node's capacity has no `pods`, so it takes no pod; set that field (110 is the usual number)"
-            )
+        elif isinstance(obj, Node) and known is None:
+            self._warn_of_new_node(obj)
         if isinstance(obj, Pool):
             self._admit_pool(obj)
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
@@ -532,6 +530,10 @@ class ApiServer:
             self._put_failed_pod(obj, is_own_object=is_own_object)
         else:
             self.lifecycle.put(obj)
+
+    def _warn_of_new_node(self, node: Node) -> None:
+        if not node.allocatable.pods and node.allocatable != NOTHING:
+            self.warn("a node's capacity has no `pods`, so it takes no pod; set that field (110 is the usual number)")
 
     def _note_pod_or_group(self, obj: Pod | Group, *, is_in_core: bool) -> None:
         """Warn of the object's durations and its tree. If it is new, drop the GPU time of a job that had its name."""

@@ -57,7 +57,8 @@ def search_remedies(
 def for_all_gangs(cluster: Cluster, finding: Finding, prover: Prover, remedies: Sequence[Remedy]) -> list[Remedy]:
     """Return the ``remedies`` of one gang, with one that starts all gangs of the ``prover``'s goal, if one is found."""
     count = len(prover.goal.parts)
-    note = f"; this starts all {count:,} waiting gangs" if count > 1 else f"; this starts {prover.goal.job.name}"
+    started = {1: prover.goal.job.name, 2: "both waiting gangs"}.get(count, f"all {count:,} waiting gangs")
+    note = f"; this starts {started}"
     for_one = [each for each in remedies if each.kind not in _LAST_RESORTS]
     # New nodes answer the question of size, so they are preferred to a remedy that takes other jobs' place.
     for_one = [each for each in for_one if each.kind in _NEW_NODES] or for_one

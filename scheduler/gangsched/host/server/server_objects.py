@@ -58,8 +58,6 @@ def as_reported(core: Scheduler, known: ClusterObject, new: ClusterObject) -> Cl
     if is_another(known, new) or displaces(known, new):
         return new
     if isinstance(known, Pod) and isinstance(new, Pod):
-        if new.terminal and CLIQUE_MINIMUM in known.annotations:  # the reader gives a pod that has ended no group
-            new = evolve(new, group_name=known.group_name)
         return _reported_pod(known, new, core.now)
     if isinstance(known, ResourceClaim) and isinstance(new, ResourceClaim):
         # The server does not know of a device that this engine has given to a pod.
@@ -75,9 +73,10 @@ def as_reported(core: Scheduler, known: ClusterObject, new: ClusterObject) -> Cl
 
 
 def _reported_pod(known: Pod, new: Pod, now: int) -> Pod:
-    if CLIQUE_MINIMUM in known.annotations:  # this engine may have lifted a gate that the server still shows
+    if CLIQUE_MINIMUM in known.annotations:
+        # This engine may have lifted a gate that the server still shows. The reader gives an ended pod no group.
         gates = tuple(gate for gate in new.scheduling_gates if gate in known.scheduling_gates)
-        new = evolve(new, scheduling_gates=gates)
+        new = evolve(new, scheduling_gates=gates, group_name=known.group_name if new.terminal else new.group_name)
     pod = merged(known, evolve(new, node_name=known.node_name or new.node_name))
     assert isinstance(pod, Pod)
     # Only a list that holds the owners in between shows the top one. No server knows the owner of a pod that we made.

@@ -142,12 +142,18 @@ def _updated_queue(current: Queue, new: Queue) -> Queue:
     return new if is_dumped else evolve(new, uid=current.uid, creation_timestamp=current.creation_timestamp)
 
 
+def _updated_claim(current: PersistentVolumeClaim, new: PersistentVolumeClaim) -> PersistentVolumeClaim:
+    """A claim keeps its volume, unless gangsched has only assumed that the claim exists."""
+    if is_assumed(current):
+        return new
+    binding = current if current.bound else new
+    return evolve(new, uid=current.uid, volume_name=binding.volume_name, bound=binding.bound)
+
+
 def merged(current: ClusterObject, new: ClusterObject) -> ClusterObject:
     """The result of applying ``new`` as a manifest to the known object ``current``."""
     if isinstance(current, Pod) and isinstance(new, Pod):
         return updated_pod(current, new)
-    if is_assumed(current):
-        return new
     if isinstance(current, Node) and isinstance(new, Node):
         return updated_node(current, new)
     if isinstance(current, PodGroup | CompositePodGroup) and isinstance(new, PodGroup | CompositePodGroup):
@@ -160,8 +166,7 @@ def merged(current: ClusterObject, new: ClusterObject) -> ClusterObject:
         status = current if current.allocation else new
         return evolve(new, uid=current.uid, allocation=status.allocation, reserved_for=status.reserved_for)
     if isinstance(current, PersistentVolumeClaim) and isinstance(new, PersistentVolumeClaim):
-        binding = current if current.bound else new
-        return evolve(new, uid=current.uid, volume_name=binding.volume_name, bound=binding.bound)
+        return _updated_claim(current, new)
     if isinstance(current, PersistentVolume) and isinstance(new, PersistentVolume) and current.phase == "Bound":
         return evolve(new, uid=current.uid, claim=current.claim, claim_uid=current.claim_uid, phase=current.phase)
     return new

@@ -36,8 +36,7 @@ def with_claims_first(
     The order matters because the simulated controllers act on each object at once. ``nodes`` are those that exist
     beside ``objects``.
     """
-    real_last = sorted((obj for obj in objects if isinstance(obj, Stored)), key=lambda obj: not is_assumed(obj))
-    stored = {(kind_in_store(obj), obj.key): obj for obj in real_last}
+    stored = _by_kind_and_key(objects)
     pods = [obj for obj in objects if isinstance(obj, Pod) and obj.spec.has_claims and not obj.terminal]
     assumes_volumes = bool(pods) and are_made_up(chain(nodes, (obj for obj in objects if isinstance(obj, Node))))
     _References(context, list(stored.values()), assumes_volumes=assumes_volumes).check(pods)
@@ -47,6 +46,12 @@ def with_claims_first(
     if any(kind is DeviceClass for kind, _ in stored):
         _warn_of_class_requests(context, [obj for obj in objects if isinstance(obj, Pod) and not obj.node_name])
     return [*sorted(stored.values(), key=_rank), *(obj for obj in objects if not isinstance(obj, Stored))]
+
+
+def _by_kind_and_key(objects: Iterable[ClusterObject]) -> dict[tuple[type, str], Stored]:
+    """Return the last volume or device object of each name. An assumed one gives way to a real one."""
+    real_last = sorted((obj for obj in objects if isinstance(obj, Stored)), key=lambda obj: not is_assumed(obj))
+    return {(kind_in_store(obj), obj.key): obj for obj in real_last}
 
 
 def _warn_of_incomplete_pools(context: Context, slices: Sequence[ResourceSlice]) -> None:

@@ -64,16 +64,17 @@ def _in_cycle(cluster: Cluster, goal: Goal, finding: Finding) -> str:
         return "its queue would still refuse it after any evictions"
     if guarded := _guarded_queues(framework.fair_order, cluster.queue_of(pod), priority):
         return f"it finds no victims that make room and respect the guarantee of queue {listed(guarded)}"
-    if pod.scheduler_name == STAND_IN and (protections := _protections_under_kai(cluster, pod, priority)):
-        return "; ".join(protections)
+    return _despite_lower_pods(cluster, pod, priority, lower)
+
+
+def _despite_lower_pods(cluster: Cluster, pod: Pod, priority: int, lower: int) -> str:
+    """Say why the ``lower`` running pods below ``priority`` make no room. The stand-in for KAI may spare them."""
+    if pod.scheduler_name == STAND_IN:
+        running = ((each, cluster.priority_of(each)) for each in cluster.view.pods.values() if each.node_name)
+        rules = {protection(cluster.view.forest, pod, each, its) for each, its in running if its < priority}
+        if spared_by := sorted(rules - {""}):
+            return "; ".join(spared_by)
     return f"it would not fit even without the {counted(lower, 'pod')} of lower priority"
-
-
-def _protections_under_kai(cluster: Cluster, pod: Pod, priority: int) -> list[str]:
-    """Return the rules by which the stand-in spares running pods that have a priority below ``priority``."""
-    running = ((each, cluster.priority_of(each)) for each in cluster.view.pods.values() if each.node_name)
-    rules = {protection(cluster.view.forest, pod, each, its) for each, its in running if its < priority}
-    return sorted(rules - {""})
 
 
 def _guarded_queues(order: FairOrder | None, own: str, priority: int) -> list[str]:

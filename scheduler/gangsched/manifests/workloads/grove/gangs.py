@@ -55,8 +55,15 @@ def expand_set(workload: Workload, clique_set: CliqueSet, *, has_grove: bool = T
     if clique_set.scheduler == VOLCANO:
         return [obj for gang in gangs for obj in _for_volcano(workload, clique_set, gang)]
     _warn_of_tree(workload, clique_set, gangs)
+    return _as_trees(workload, clique_set, gangs, is_for_kai=is_tree_for_kai)
+
+
+def _as_trees(
+    workload: Workload, clique_set: CliqueSet, gangs: Sequence[Tree], *, is_for_kai: bool
+) -> list[ClusterObject]:
+    """Return the groups and pods of the gangs, with the set's priority. Each root names the set's queue."""
     objects, queue = [], _queue_marks(workload, clique_set)
-    of_kai = class_under_kai(workload.context, clique_set.priority_class) if is_tree_for_kai else None
+    of_kai = class_under_kai(workload.context, clique_set.priority_class) if is_for_kai else None
     for gang in gangs:
         tree = as_tree(workload, gang, "" if of_kai else clique_set.priority_class, clique_set.priority_path)
         root, *rest = with_class(tree, of_kai) if of_kai else tree
