@@ -183,7 +183,8 @@ def _node_plugins(
         prepared = filters == (plugin in pre_filter) or not hasattr(plugin, "pre_filter")
         prepared &= bool(weight) == (plugin in pre_score) or not hasattr(plugin, "pre_score")
         columnar = plugin if prepared and _is_columnar(plugin) else None
-        sign_pod = getattr(plugin, "sign_pod", None) if getattr(plugin, "locality", "") == "node" else None
+        reads_one_node = getattr(plugin, "locality", "") == "node" and not has_methods(plugin, "refusal_expires")
+        sign_pod = getattr(plugin, "sign_pod", None) if reads_one_node else None
         found.append(NodePlugin(plugin, filters, weight, columnar, sign_pod))
     return tuple(found)
 
@@ -200,8 +201,10 @@ def _blockers(
     refusing = _undeclared(at("reserve"), "reserves_always")
     scorers = at("placementScore")
     impure = (scorer for scorer in scorers if not has_methods(scorer, "score_pods"))
+    placing = (*at("placementGenerate"), *at("placementFeasible"), *scorers)
     placements = [
-        *_undeclared((*at("placementGenerate"), *at("placementFeasible"), *scorers), "keeps_to_placement"),
+        *_undeclared(placing, "keeps_to_placement"),
+        *_each((each for each in placing if has_methods(each, "refusal_expires")), "may depend on the time"),
         *_each(impure, "is not a PodsPlacementScorePlugin"),
     ]
     per_node = (each.plugin for each in node_plugins if each.columnar is None)

@@ -1,10 +1,19 @@
-"""Reads the declaration ``stateless``, and tells what it allows together with ``sign_pod``."""
+"""Reads the declarations ``stateless`` and ``refusal_expires``, and tells what they allow with ``sign_pod``."""
 
 from __future__ import annotations
 
-from gangsched_framework.runtime.capabilities import NodePlugin
+from gangsched_framework.preemption.base import may_read_clock
+from gangsched_framework.runtime.capabilities import NodePlugin, has_methods
 
 _CALLED_IN_EVERY_ATTEMPT = ("pre_enqueue", "sort_key", "pre_filter", "reserve")
+
+
+def depends_on_time(plugin: object) -> bool:
+    """Return whether time alone may end a refusal of the plugin, so that the engine must run each retry.
+
+    A plugin says so with ``refusal_expires``. A user's rule of preemption is assumed to read the clock even without it.
+    """
+    return has_methods(plugin, "refusal_expires") or may_read_clock(plugin)
 
 
 def is_stateless(plugin: object) -> bool:
@@ -14,9 +23,14 @@ def is_stateless(plugin: object) -> bool:
     attribute of this name for something else.
 
     The promise is ignored if the plugin sets ``locality`` to anything but ``"node"``, because such a value declares
-    that pods on other nodes can change the answer.
+    that pods on other nodes can change the answer. It is also ignored if the plugin has ``refusal_expires``, which
+    declares that the time can.
     """
-    return getattr(plugin, "stateless", None) is True and getattr(plugin, "locality", "node") == "node"
+    return getattr(plugin, "stateless", None) is True and _may_be_stateless(plugin)
+
+
+def _may_be_stateless(plugin: object) -> bool:
+    return getattr(plugin, "locality", "node") == "node" and not has_methods(plugin, "refusal_expires")
 
 
 def is_cacheable(each: NodePlugin) -> bool:
@@ -28,7 +42,7 @@ def may_declare_stateless(each: NodePlugin) -> bool:
     """Return whether adding ``stateless = True`` would let the engine cache the plugin's answers."""
     judges_nodes = each.filters or each.weight > 0
     is_slow = each.columnar is None and not is_cacheable(each)
-    return judges_nodes and is_slow and getattr(each.plugin, "locality", "node") == "node"
+    return judges_nodes and is_slow and _may_be_stateless(each.plugin)
 
 
 def prepares_state(each: NodePlugin) -> bool:

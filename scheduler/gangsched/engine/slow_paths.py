@@ -8,9 +8,15 @@ from attrs import frozen
 
 from gangsched_framework.framework import Framework
 from gangsched_framework.pod_spec import PodSpec
-from gangsched_framework.preemption.base import Preemption, may_read_clock
+from gangsched_framework.preemption.base import Preemption
 from gangsched_framework.registry import Registry
-from gangsched_framework.runtime.stateless import is_cacheable, is_stateless, only_ranks_nodes, prepares_state
+from gangsched_framework.runtime.stateless import (
+    depends_on_time,
+    is_cacheable,
+    is_stateless,
+    only_ranks_nodes,
+    prepares_state,
+)
 
 _EFFECTS = {
     "keeps_to_placements": "every placement is simulated for every group",
@@ -46,6 +52,7 @@ def slow_paths(framework: Framework, registry: Registry) -> Iterator[SlowPath]:
             name = each.plugin.name
             if not is_cacheable(each):
                 cause = 'lacks stateless = True, or sign_pod with locality = "node"'
+                cause = "may depend on the time" if depends_on_time(each.plugin) else cause
                 yield SlowPath(profile, name, cause, "it is called per node for every pod")
             effect = "no bulk placement; a failure in which it is called is not cached"
             if only_ranks_nodes(each):
@@ -76,7 +83,8 @@ def lacking_pod_scope(framework: Framework, registry: Registry) -> set[str]:
 def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
     """The plugins that may end a retry differently on an unchanged cluster, as by reading the clock.
 
-    Built-in plugins are trusted not to, except a rule of preemption that does not declare ``powerless`` itself.
+    Every plugin that ``depends_on_time`` is among them, whatever else it declares. Other built-in plugins are trusted,
+    except a rule of preemption that does not declare ``powerless`` itself.
     """
     declared = [each.plugin.name for each in framework.capabilities.node_plugins if each.columnar or each.sign_pod]
 
@@ -96,5 +104,5 @@ def unrepeatable(framework: Framework, registry: Registry) -> list[str]:
         )
 
     enabled = [(ref.name, point) for point, refs in framework.profile.points.items() for ref in refs]
-    timed = {name for name, _ in enabled if may_read_clock(framework.plugins[name])}
+    timed = {name for name, _ in enabled if depends_on_time(framework.plugins[name])}
     return sorted(timed | {name for name, point in enabled if not is_trusted(name) and not repeats(name, point)})

@@ -7,10 +7,11 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, GangschedError, replay_trace
-from gangsched_framework.api import LowerPriorityPreemption, wait
+from gangsched_framework.api import Code, LowerPriorityPreemption, Pod, Status, unresolvable, unschedulable, wait
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import PluginError
-from gangsched_framework.testing import make_node, make_pod_group, make_pods
+from gangsched_framework.interface import PodGroupPostFilterResult
+from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.scheduler.host.running import HIGH, at, lasting, ran
 from tests.scheduler.replay.traces import add, write
 from tests.scheduler.why.manifests import GPU, job, loaded, node, obj, pod, priority_class, template, with_meta
@@ -99,6 +100,69 @@ def test_a_run_does_not_wait_for_a_toleration_whose_end_starts_nothing(seconds, 
 def test_a_run_ends_one_retry_after_an_expiry_that_does_not_help():
     too_big = pod("big", 9, priorityClassName="high")
     assert ran(HIGH, *protected("a", 400), too_big, config=TOLERATING, finish_by_duration=True).now == 660 * SECOND
+
+
+class Opening:
+    """Its subclasses declare all that lets the engine skip retries, but they refuse only until 600 s."""
+
+    def __init__(self, args, handle):
+        self.handle = handle
+
+    def is_closed(self):
+        return self.handle.clock.time < 600 * SECOND
+
+    def refusal_expires(self, pods, after):
+        return 600 * SECOND if after < 600 * SECOND else None
+
+
+class StatelessFilter(Opening):
+    stateless = True
+
+    def filter(self, state, pod, node):
+        return unschedulable("closed") if self.is_closed() else None
+
+
+class SigningFilter(StatelessFilter):
+    stateless, locality = False, "node"
+
+    def sign_pod(self, pod):
+        return ()
+
+
+class Feasible(Opening):
+    keeps_to_placement = True
+
+    def placement_feasible(self, state, group, progress):
+        return unresolvable("closed") if self.is_closed() else None
+
+
+class Evicting(Opening):
+    def powerless(self, priority):
+        return False
+
+    def pod_group_post_filter(self, state, root, schedule):
+        held = self.handle.lister(Pod).get("default/held")
+        if self.is_closed() or held is None:
+            return None, unschedulable("closed")
+        return PodGroupPostFilterResult({info.pod.key: "a" for info in root.members()}, (held,)), Status(Code.SUCCESS)
+
+
+@pytest.mark.parametrize("in_rack", [False, True])
+@pytest.mark.parametrize("retry", ["backoff", "on-release"])
+@pytest.mark.parametrize("plugin", [StatelessFilter, SigningFilter, Feasible, Evicting])
+def test_refusal_expires_alone_makes_the_fast_engine_retry(plugin, retry, in_rack):
+    def first_change(**options):
+        engine = Engine(plugins=[plugin], retry=retry, finish_by_duration=True, **options)
+        group = make_pod_group("g").min_count(2)
+        for name, cpus in {"a": 4, "b": 1, "c": 1}.items():
+            engine.apply(make_node(name).capacity(cpu=cpus, pods=9).label("rack", name).obj())
+        engine.apply((group.topology("rack") if in_rack else group).obj())
+        engine.apply(make_pods(2, "g").requests(cpu=2).in_group("g").obj())
+        if plugin is Evicting:
+            engine.apply(make_pod("held").requests(cpu=4).node("a").obj())
+        return changes(engine.run())[0]
+
+    assert 600 <= first_change(idle=True) == first_change(accelerators=False) <= 611
 
 
 def test_an_expiry_must_be_an_engine_time():
