@@ -10,7 +10,7 @@ from gangsched_framework.durations import DURATION
 from gangsched_framework.objects import Pod
 from tests.budget import seeds
 from tests.plugins.queue_sort.elastic import node, queue, sorted_by
-from tests.plugins.reclaim.borrowers import IN_HIERARCHY, owned
+from tests.plugins.reclaim.borrowers import IN_HIERARCHY, RETRIES, owned
 from tests.properties.test_turns import assert_sound, draw_group
 
 SECOND = 10**9
@@ -44,8 +44,8 @@ def draw(seed):
 
 def start(seed, **options):
     nodes, queues, jobs = draw(seed)
-    setup = {"plugins": ["Reclaim"], **SETUPS[seed % len(SETUPS)]}
-    engine = Engine(on_warning=lambda _: None, finish_by_duration=True, **setup, **options)
+    setup = {"plugins": ["Reclaim"], **SETUPS[seed % len(SETUPS)], **options}
+    engine = Engine(on_warning=lambda _: None, finish_by_duration=True, **setup)
     engine.apply(nodes, queues)
     return engine, jobs
 
@@ -65,15 +65,34 @@ def play(engine, jobs, until=None):
     return log
 
 
-@pytest.mark.quick(seeds=range(8))
-@pytest.mark.parametrize("seed", seeds(8, 80))
-def test_skipping_a_fork_and_a_checkpoint_decide_as_a_run_that_tries_every_job(seed, tmp_path):
-    (fast, jobs), (plain, _) = start(seed, idle=True), start(seed, accelerators=False)
+def assert_all_decide_alike(seed, tmp_path, **options):
+    (fast, jobs), (plain, _) = start(seed, idle=True, **options), start(seed, accelerators=False, **options)
     assert play(fast, jobs[:6]) == play(plain, jobs[:6])
     fast.save(tmp_path / "engine.json")
     engines = [plain, fast, fast.fork(), Engine.load(tmp_path / "engine.json")]
     expected, *others = (play(engine, jobs[6:], 200 * SECOND) for engine in engines)
     assert others == [expected] * 3
+
+
+@pytest.mark.quick(seeds=range(8))
+@pytest.mark.parametrize("seed", seeds(8, 80))
+def test_skipping_a_fork_and_a_checkpoint_decide_as_a_run_that_tries_every_job(seed, tmp_path):
+    assert_all_decide_alike(seed, tmp_path)
+
+
+AGES = (
+    {"Reclaim.minRuntime": "35s"},
+    {"Reclaim.spareAfter": "35s"},
+    {"Reclaim.minRuntime": "25s", "Reclaim.spareAfter": "55s"},
+)
+
+
+@pytest.mark.parametrize("retry", RETRIES)
+@pytest.mark.parametrize("ages", AGES, ids=["minRuntime", "spareAfter", "both"])
+@pytest.mark.parametrize("seed", seeds(3, 48))
+def test_with_an_age_they_decide_alike_too(seed, ages, retry, tmp_path):
+    has_backfill = len(SETUPS[seed % len(SETUPS)].get("plugins", ())) > 1  # which needs on-release
+    assert_all_decide_alike(seed, tmp_path, plugin_args=ages, retry="on-release" if has_backfill else retry)
 
 
 @pytest.mark.parametrize("seed", seeds(16, 400))

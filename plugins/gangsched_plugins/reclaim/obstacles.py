@@ -10,12 +10,17 @@ from attrs import evolve, frozen
 from gangsched_framework.accounting.vectors import Vector, total_of
 from gangsched_framework.backfill import JobShape, need_of
 from gangsched_framework.handle import Handle
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import EntityKey, Pod
 from gangsched_plugins.common.free_space import FreeSpace
 from gangsched_plugins.fairshare.book import readable
+from gangsched_plugins.reclaim.ages import Ages
 from gangsched_plugins.reclaim.budgets import Allowances
+from gangsched_plugins.reclaim.harm import Harm
+from gangsched_plugins.reclaim.room import FreeRoom, RoomMaker
 from gangsched_plugins.reclaim.rule import ReclaimRight, Resources, Rights, amount_at, requested_in
-from gangsched_plugins.reclaim.victims import Candidates
+from gangsched_plugins.reclaim.search import MOST_STEPS
+from gangsched_plugins.reclaim.trials import nodes_for, without_victims
+from gangsched_plugins.reclaim.victims import ANY_BREAKAGE, NO_VICTIMS, Candidates, Victims
 
 _TOO_LITTLE = (
     "Reclaim finds no victims that make room. Only the last victim may take a queue below its share, and guarantees, "
@@ -33,6 +38,7 @@ class Obstacles:
     rights: Rights
     space: FreeSpace
     allowances: Allowances
+    ages: Ages
 
     def first(self) -> str:
         """Return the first sentence of the rule that stops the job, in words for its user."""
@@ -52,7 +58,10 @@ class Obstacles:
             queue = next(filter(right.protection, path))
             parent = "" if queue is path[0] else f"its parent {queue.queue.name} "
             return f"queue {tenant} holds more than its share of {resources}, but {parent}{right.protection(queue)}"
-        if worse_off := ", ".join(sorted(self._left_worse_off(right))):
+        of_any_age = Candidates(self.handle, right, self.allowances, self.handle.snapshot.all_nodes, None)
+        if protected := self._protected_by_age(of_any_age, right):
+            return f"it would have to break {protected}, which {self.ages.protection(protected)}"
+        if worse_off := ", ".join(sorted(self._left_worse_off(of_any_age, right))):
             return f"any victim would leave queue {worse_off} no better off than queue {self.tenant} is now"
         return _TOO_LITTLE
 
@@ -73,9 +82,31 @@ class Obstacles:
                     scarce.add(names.index(name))
         return counted & scarce or counted & requested_in(request)
 
-    def _left_worse_off(self, right: ReclaimRight) -> set[str]:
+    def _protected_by_age(self, candidates: Candidates, right: ReclaimRight) -> EntityKey | None:
+        """Return a job that its age protects, and that must be broken to make room, if there is one."""
+        if not any(self.ages.protection(each.job.key) for each in candidates.alone):
+            return None
+        victims = NO_VICTIMS
+        for running in self._counted_victims(candidates, right).chosen:
+            before, victims = victims, candidates.add_all(victims, [running], right)
+            if victims.broken > before.broken and self.ages.protection(running.job.key):
+                return running.job.key
+        return None
+
+    def _counted_victims(self, candidates: Candidates, right: ReclaimRight) -> Victims:
+        """Return victims that make room for the pods by counting, or no victims if none do."""
+        handle, job = self.handle, self.handle.accounts.job_of(self.pods[0].key)
+        tree = None if job is None or handle.forest.group(job.key) is None else handle.forest.tree(job.key)
+        with without_victims(handle, candidates.alone):
+            kinds = {pod.spec: pod for pod in self.pods}
+            allowed = {spec: list(nodes_for(handle, pod, candidates.nodes)) for spec, pod in kinds.items()}
+        room, request = FreeRoom(handle, self.pods, allowed), total_of(map(handle.accounts.vector, self.pods))
+        harm = Harm(candidates, self.rights.shares.holders, request, handle.accounts.total, handle.clock.time)
+        makers = (RoomMaker(room, candidates, right, harm, ANY_BREAKAGE, steps=steps) for steps in (0, MOST_STEPS))
+        return next((victims for maker in makers for victims in maker.proposals(tree, self.pods)), NO_VICTIMS)
+
+    def _left_worse_off(self, candidates: Candidates, right: ReclaimRight) -> set[str]:
         """Return the queues whose victims the third sentence forbids, unless any other victim may go."""
-        candidates = Candidates(self.handle, right, self.allowances, self.handle.snapshot.all_nodes)
         victims = () if candidates.alone else map(candidates.victim, candidates.refused)
         return {
             tenant

@@ -285,6 +285,12 @@ def _half_life_problems(args: Args) -> Iterator[Problem]:
         yield invalid(("halfLife",), args["halfLife"], "the value is not a duration such as 30m or 168h")
 
 
+def _reclaim_problems(args: Args) -> Iterator[Problem]:
+    from gangsched_plugins.reclaim.ages import age_problems  # most commands start faster without it
+
+    return (invalid((name,), args[name], reason) for name, reason in age_problems(args))
+
+
 def _sound(_args: Args) -> Iterator[Problem]:
     """Report no problems: every value of the right shape is valid."""
     return iter(())
@@ -302,6 +308,7 @@ ARGUMENTS: Mapping[str, Arguments] = {
     **dict.fromkeys((names.CONSERVATIVE_BACKFILL, names.REMAINING_TIME_PREEMPTION), _NO_ARGUMENTS),
     names.EASY_BACKFILL: Arguments(Fields({"shortestFirst": Bool()}), dict, _sound),
     names.DECAYED_USAGE: Arguments(Fields({"halfLife": Text()}), dict, _half_life_problems),
+    names.RECLAIM: Arguments(Fields({"minRuntime": Text(), "spareAfter": Text()}), dict, _reclaim_problems),
     names.HDRF: Arguments(Fields({"mode": Text()}), _hdrf, _hdrf_problems),
     names.CAPACITY: Arguments(Fields({"hierarchical": Bool()}), _capacity, _sound),
     names.DEFAULT_PREEMPTION: _PREEMPTION,
