@@ -245,12 +245,14 @@ class ReplayOptions:
             get_args(Resample),
             text="Choose what a seed varies. jobs draws jobs with replacement. weeks and days reorder whole weeks "
             "or days, which keeps the load. none varies only the outages. chance breaks ties between nodes at "
-            "random and delays each arrival by under a second; it works on every trace.",
+            "random, delays each arrival by under a second and varies each run time by up to 1%; it works on every "
+            "trace.",
         ),
     )
     """Whether a seed draws ``jobs`` with replacement, reorders whole ``weeks`` or ``days``, or changes ``none``.
 
-    With ``chance``, it draws the order of tied nodes, and delays each arrival by under a second.
+    With ``chance``, it draws the order of tied nodes, delays each arrival by under a second, and varies each job's run
+    time by up to 1 %.
     """
     lenient: bool = field(
         default=False,

@@ -16,6 +16,7 @@ from gangsched.traces.events import EventSource, Identity, TraceEvent
 from gangsched.traces.history.admissions import with_new_pod
 from gangsched.traces.history.owners import OWNERS_MIN_MEMBER, controller_key
 from gangsched.traces.history.timeline import Recorded, recorded_of_job
+from gangsched.traces.run_times import with_varied_run_times
 from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.objects import QUEUE_NAME, EntityKey, Pod, PodGroup
 from gangsched_framework.profile import STAND_IN
@@ -39,18 +40,23 @@ def routing_of(source: EventSource, engine: Engine, policy: str | None) -> Routi
     return Routing(engine.config.profiles[0].scheduler_name, served)
 
 
-def for_engine(source: EventSource, routing: Routing | None, *, in_kueue: bool = False) -> Iterator[TraceEvent]:
-    """The events to replay. ``in_kueue`` says that Kueue admits every job."""
+def for_engine(
+    source: EventSource, routing: Routing | None, *, in_kueue: bool = False, chance: int | None = None
+) -> Iterator[TraceEvent]:
+    """The events to replay. ``in_kueue`` says that Kueue admits every job. The seed ``chance`` varies the run times."""
+    given = source.events()
+    if chance is not None:  # first, because the policy may change which pods form a job
+        given = with_varied_run_times(given, chance, is_history=source.header.recorded)
     if in_kueue and source.header.format == "native" and not source.header.recorded:
-        return map(with_new_pod, source.events())  # its author may have copied the pods from a cluster
+        return map(with_new_pod, given)  # its author may have copied the pods from a cluster
     if not source.header.recorded or routing is None:
-        return source.events()
+        return given
     # Only a history needs these, and they import a part of Kueue.
     from gangsched.replay.playing.kueue_jobs import with_jobs_named
     from gangsched.replay.playing.whole_jobs import with_whole_jobs
 
     kinds = source.decoder.context.kinds
-    marked = with_whole_jobs(list(source.events()), kinds)
+    marked = with_whole_jobs(list(given), kinds)
     events = (evolve(each, obj=routing.routed(each.obj)) if isinstance(each.obj, Pod) else each for each in marked)
     adapted = _with_recorded_groups(list(_grouped_for_volcano(events)))
     return with_jobs_named(list(adapted), kinds) if in_kueue else adapted
