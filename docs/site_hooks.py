@@ -49,7 +49,17 @@ MEMBERS = {
 }
 """What to show of the classes whose other methods only the engine calls."""
 
-FIRST = ("Engine", "replay_trace", "compare", "sweep", "WorkloadKind", "Controller", "SessionPlugin", "Session")
+FIRST = (
+    "Engine",
+    "replay_trace",
+    "engine_at",
+    "compare",
+    "sweep",
+    "WorkloadKind",
+    "Controller",
+    "SessionPlugin",
+    "Session",
+)
 """The names that open their page."""
 
 RESULTS = (

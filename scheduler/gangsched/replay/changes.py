@@ -82,13 +82,16 @@ def _read(text: str, sources: Sequence[Source], engine: Engine, *, strict: bool 
     context.operator_gangs = engine.decoder.context.operator_gangs
     try:
         with reader.api_server.planning():
-            return reader.api_server.read(f"at {text}", [deleted_by_watch(each) or each for each in sources])
+            objects = reader.api_server.read(f"at {text}", [deleted_by_watch(each) or each for each in sources])
     except InputError as problem:
         if strict and is_about_a_class(problem):  # the trace may add that class before the change applies
             return _read(text, sources, engine, strict=False)
         if not any(isinstance(each, str | os.PathLike) for each in sources):
             problem.where = f"at {text}"
         raise
+    if (kind := "KubeSchedulerConfiguration") in reader.decoder.skipped:
+        raise found(f"a {kind}", "objects of the cluster; a replay keeps the configuration of --config", f"--at {text}")
+    return objects
 
 
 def _call(text: str, function: Callable[[Engine], object], engine: Engine) -> None:

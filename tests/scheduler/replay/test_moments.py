@@ -159,6 +159,7 @@ def test_a_change_that_comes_too_late_gets_a_warning(options, warning):
         ("5d=absent.yaml", "absent.yaml: cannot be read"),
         ("5d=wrong.yaml", "wrong.yaml:5"),
         ("5d=pipe", "found the pipe"),
+        ({"5d": {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}}, "keeps the"),
         ({"5d": None}, "at 5d: found a NoneType"),
         ({"5d": make_node("n")}, r"of a builder: its \.obj"),
         ({"5d": cluster_queue("a", "many")}, "at 5d: .*nominalQuota"),
