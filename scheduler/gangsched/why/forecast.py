@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
+from gangsched.engine.kube.expiry import next_expiry
 from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.jobs.owners import belongs_to_node
@@ -53,7 +54,8 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     ends = _Ends(given)
     running = [pod for pod in after_run.view.pods.values() if pod.node_name]
     has_end = any(ends.of(pod) != FOREVER or _has_timed_root(after_run, pod) for pod in running)
-    has_timer = bool(after_run.engine.api_server.user_timers)
+    expiry = next_expiry(after_run.engine.core.frameworks, goal.pending, after_run.engine.now)
+    has_timer = expiry is not None or bool(after_run.engine.api_server.user_timers)
     deadlines = after_run.engine.api_server.deadlines
     if not (has_end or has_timer or any(map(deadlines.covers, _other_pods(after_run, goal)))):
         return evolve(place, reason="no running job has a known end")

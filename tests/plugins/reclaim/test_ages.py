@@ -252,6 +252,12 @@ def test_why_says_if_the_age_of_a_dumped_pod_stops_a_job(argument, protected, un
     assert len(gangsched_json("run", *dump(tmp_path, unprotected), flag, code=1)["evicted"]) == 1
 
 
+def test_why_forecasts_the_start_after_the_victims_minimum_run_time(tmp_path):
+    arguments = "pod/new", *dump(tmp_path, "11:55"), "--plugin-arg=Reclaim.minRuntime=10m", "-o", "json"
+    forecast = json.loads(gangsched("why", *arguments).stdout)["forecast"]
+    assert forecast["startsInSeconds"] == pytest.approx(300, abs=1)
+
+
 def test_why_blames_no_age_if_victims_of_any_age_would_not_make_room():
     spared = [single(f"fixed{n}", "a", 6, f"n{n:02}").label("volcano.sh/preemptable", "false").obj() for n in range(2)]
     old = [single(f"old{n}", "a", 2, f"n{n:02}").obj() for n in range(2)]
