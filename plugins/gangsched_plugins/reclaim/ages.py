@@ -64,6 +64,8 @@ class Ages:
 
     def protection(self, job: EntityKey) -> str:
         """Return why its age keeps the job from being broken, or "" if it does not."""
+        if self._moves is not None and job not in self._since:  # a pod becomes a job when its group is deleted
+            self._read(job)
         now = self._handle.clock.time
         age = now - self._since.get(job, now)
         if age < self.min_runtime:

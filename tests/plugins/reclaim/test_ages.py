@@ -145,6 +145,13 @@ def test_an_elastic_gang_keeps_its_age_when_its_first_pods_go(route, tmp_path):
     assert evictions(engine, 9 * HOUR, new()) == []
 
 
+def test_a_pod_whose_group_is_deleted_comes_of_age_alone():
+    group = gang("old", "a", 1, 1)[0]
+    engine = at(start(MINIMUM, unbreakable(), group, single("old-0", "a", 4).in_group("old").obj()), 10)
+    engine.delete(group)
+    assert evictions(engine, HOUR, new(), arrival=60) == [(600, "old")]
+
+
 def test_a_finishing_gang_keeps_its_age():
     engine = at(start(SPARE, unbreakable(), JOBS["gang"]()), 7 * HOUR)
     engine.finish("pod/default/old-0")
