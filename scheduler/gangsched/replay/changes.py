@@ -19,7 +19,11 @@ from gangsched.notes import Tell, as_warning
 from gangsched.replay.options import ReplayOptions, nanoseconds, timed_changes
 from gangsched.replay.playing.player import ReplayResult, Stop
 from gangsched.replay.queues import ONLY_UNDER_KUEUE
+from gangsched.replay.studies import with_hostname
+from gangsched.traces.cluster.nodes import with_shared_gpus
+from gangsched.traces.events import EventSource
 from gangsched.traces.plain_manifests import is_about_a_class
+from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import ClusterObject, Node, Pool
 
@@ -27,8 +31,8 @@ from gangsched_framework.objects import ClusterObject, Node, Pool
 class Changes:
     """The changes of one replay. The constructor reads every file and manifest, and raises GangschedError."""
 
-    def __init__(self, options: ReplayOptions, engine: Engine, tell: Tell) -> None:
-        self._tell = tell
+    def __init__(self, options: ReplayOptions, source: EventSource, engine: Engine, tell: Tell) -> None:
+        self._source, self._tell = source, tell
         self.stops: list[Stop] = []
         self.machines: list[Node | Pool] = []
         """The nodes and pools that the changes apply, except those of functions."""
@@ -40,12 +44,18 @@ class Changes:
             else:
                 tell(as_warning(f"--at {text} is after --until, so the replay ends before that change"))
 
+    def nodes_beside(self, known: Sequence[Node]) -> list[Node]:
+        """Return the nodes that the changes add to the ``known`` ones."""
+        nodes = {each.name: each for each in self.machines if isinstance(each, Node)}
+        names = {node.name for node in known} if nodes else ()
+        return [node for name, node in nodes.items() if name not in names]
+
     def _stops_at(self, text: str, changes: Sequence[Any], engine: Engine) -> Iterator[Stop]:
         """A stop for each function, and one for each run of objects, which are applied together."""
         time = nanoseconds(text, "at")
         for are_functions, alike in groupby(changes, callable):
             if are_functions:
-                yield from (Stop(time, partial(_call, text, function), may_only_look=True) for function in alike)
+                yield from (Stop(time, partial(self._call, text, function), may_only_look=True) for function in alike)
             else:
                 sources = list(alike)
                 self.machines += (obj for obj in _read(text, sources, engine) if isinstance(obj, Node | Pool))
@@ -60,6 +70,31 @@ class Changes:
 
         with engine.decoder.leaving_out(is_left_out):
             engine.apply(sources)
+        self._complete_nodes(engine)
+
+    def _call(self, text: str, function: Callable[[Engine], object], engine: Engine) -> None:
+        """Call a user's function. Raises GangschedError if the replay could not follow what the function has done."""
+        now, core, requests = engine.now, engine.core, engine.api_server.requests
+        function(engine)
+        if engine.core is not core or engine.now != now:
+            act = "moved the clock of" if engine.core is core else "reconfigured"
+            raise GangschedError(
+                f"at {text}: the function has {act} the replay's engine; only change its objects, since the replay "
+                "runs the cycles that follow, and use engine.fork() for anything else"
+            )
+        if engine.api_server.requests != requests:
+            self._complete_nodes(engine)
+
+    def _complete_nodes(self, engine: Engine) -> None:
+        """Give new nodes what a replay of a job table adds to the nodes of ``--nodes``, since its jobs need that."""
+        table = self._source
+        if not isinstance(table, TableTrace):
+            return
+        for node in list(engine.core.world.nodes.values()):
+            complete = with_shared_gpus(node) if table.shares_gpus else node
+            complete = complete if table.kueue_requests is None else with_hostname(complete)
+            if (complete.labels, complete.allocatable) != (node.labels, node.allocatable):
+                engine.apply(complete)
 
     def warnings(self, result: ReplayResult, left: Sequence[Stop]) -> Iterator[str]:
         """Yield warnings about changes that came too late. ``left`` has the stops that the replay did not reach."""
@@ -92,15 +127,3 @@ def _read(text: str, sources: Sequence[Source], engine: Engine, *, strict: bool 
     if (kind := "KubeSchedulerConfiguration") in reader.decoder.skipped:
         raise found(f"a {kind}", "objects of the cluster; a replay keeps the configuration of --config", f"--at {text}")
     return objects
-
-
-def _call(text: str, function: Callable[[Engine], object], engine: Engine) -> None:
-    """Call a user's function. Raises GangschedError if the replay could not follow what the function has done."""
-    now, core = engine.now, engine.core
-    function(engine)
-    if engine.core is not core or engine.now != now:
-        act = "moved the clock of" if engine.core is core else "reconfigured"
-        raise GangschedError(
-            f"at {text}: the function has {act} the replay's engine; only change its objects, since the replay runs "
-            "the cycles that follow, and use engine.fork() for anything else"
-        )

@@ -104,11 +104,12 @@ def leave_placement_to_kueue(
     if not isinstance(source, TableTrace) or kueue is None or not kueue.catalog.places_jobs:
         return present
     source.kueue_requests = KueueRequests(tell)
-    # A kubelet sets this label, but a file written by hand often lacks it.
-    return [
-        evolve(each, labels={HOSTNAME: each.name, **each.labels}) if isinstance(each, Node) else each
-        for each in present
-    ]
+    return [with_hostname(each) if isinstance(each, Node) else each for each in present]
+
+
+def with_hostname(node: Node) -> Node:
+    """A kubelet sets this label, but a file written by hand often lacks it."""
+    return evolve(node, labels={HOSTNAME: node.name, **node.labels})
 
 
 def hypernodes(source: EventSource) -> list[HyperNode]:

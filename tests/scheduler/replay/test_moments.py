@@ -116,6 +116,21 @@ def test_a_node_that_is_added_later_has_its_speed():
     assert replay.whole_jobs[1]["finished"] == 900
 
 
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"policy": "kueue-topology"},
+        {"policy": "volcano", "topology": "rack"},
+        {"policy": "fifo", "plugins": ["GPUSharing"]},
+        {"policy": "fifo", "failures": [{"node": "extra", "down": 2000, "up": 2100}]},
+    ],
+)
+def test_a_node_that_is_added_later_serves_a_table_as_its_own_nodes_do(options):
+    rows = [{"submit": 0, "duration": 3600, "gpus": 8}, {"submit": 60, "duration": 600, "gpus": 0.5}]
+    extra = make_node("extra").label("rack", "another").capacity(gpu=8, pods=110).obj()
+    assert 540 <= queued(replay_trace(rows, "1x8gpu,rack=1", at={600: extra}, **options))[1] <= 541
+
+
 def test_a_changed_queue_overrides_the_given_one_for_the_decisions_and_the_excess():
     rows = [{"submit": 0, "duration": 100, "gpus": 1, "queue": queue} for queue in "ab" for _ in range(40)]
     options = {"policy": "proportion", "queues": [Queue("a"), Queue("b")], "until": 200}
