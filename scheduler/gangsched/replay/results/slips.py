@@ -21,7 +21,7 @@ def slips(result: ReplayResult) -> Iterator[str]:
     waiting = [record for record in result.ledger.all_pods() if record.bound is None and not record.unneeded]
     yield from _missing_groups(result, waiting)
     if waiting and not result.work_left:
-        yield from _endless_pods(result, max(result.end if each.gone is None else each.gone for each in waiting))
+        yield from _endless_pods(result, waiting)
 
 
 def _missing_groups(result: ReplayResult, waiting: Sequence[PodRecord]) -> Iterator[str]:
@@ -31,21 +31,23 @@ def _missing_groups(result: ReplayResult, waiting: Sequence[PodRecord]) -> Itera
         yield f"{pods} is missing; add {listed(dict.fromkeys(missing))} to the trace, or correct the name"
 
 
-def _endless_pods(result: ReplayResult, last_wait: int) -> Iterator[str]:
-    """Warn of the pods without a duration that have held their nodes since ``last_wait`` or earlier.
+def _endless_pods(result: ReplayResult, waiting: Sequence[PodRecord]) -> Iterator[str]:
+    """Warn of the pods without a duration that have held their nodes while a pod of another job was ``waiting``.
 
     A DaemonSet's pod is meant to run for ever, and so is a recorded service.
     """
-    progress = result.evictions.engine.api_server.progress
+    ledger, progress = result.ledger, result.evictions.engine.api_server.progress
+    last_wait = max(result.end if record.gone is None else record.gone for record in waiting)
     endless = [
-        record.pod.key
-        for record in result.ledger.pods.values()
+        record
+        for record in ledger.pods.values()
         if record.running and (record.bound or 0) <= last_wait and progress.work_of(record.pod.key) is None
         if not (belongs_to_node(record.pod) or (result.header.recorded and is_service(record.pod)))
     ]
-    if endless:
+    jobs = {(record.gang and ledger.job_of(record.gang)) or record for record in (*endless, *waiting)}
+    if endless and len(jobs) > 1:  # the spare pods of a single job would not run after its end either
         pods = counted(len(endless), "[pod has|pods have] no duration and [runs|run] for ever")
         yield (
-            f"{pods}, while others were never placed; the first is {printable(endless[0])}. If it should end, give it "
-            f"the annotation {DURATION}"
+            f"{pods}, while others were never placed; the first is {printable(endless[0].pod.key)}. If it should end, "
+            f"give it the annotation {DURATION}"
         )

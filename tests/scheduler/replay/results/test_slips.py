@@ -71,12 +71,20 @@ def test_pods_that_run_for_ever_are_counted_if_another_is_never_placed(tmp_path,
     ("events", "options"),
     [
         (at_start(pod("first")), {}),
+        (at_start(group("g", 1), pod("first", "4", "g"), pod("spare", "4", "g")), {}),
         (at_start(marked(pod("agent"), **owned_by("apps/v1", "DaemonSet", "d")), pod("large", "9")), {}),
         ([*at_start(pod("first", "4"), pod("late")), delete(50, "Pod", "first")], {"until": 10}),
         (at_start(group("g", 1, **{DURATION: "50s"}), pod("first", "4", "g"), pod("late", "9")), {"until": 10}),
         ([*at_start(pod("large", "9")), delete(5, "Pod", "large"), add(9, pod("after"))], {}),
     ],
-    ids=["nothing waits", "a daemon", "deleted later", "its group's duration", "it came after the wait"],
+    ids=[
+        "nothing waits",
+        "its own spare pod",
+        "a daemon",
+        "deleted later",
+        "its group's duration",
+        "it came after the wait",
+    ],
 )
 def test_a_pod_without_a_duration_that_is_no_slip(tmp_path, events, options):
     assert not said(replayed(tmp_path, events, **options), "no duration")
