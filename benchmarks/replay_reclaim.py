@@ -25,6 +25,8 @@ EFFECTS = {
     "": [],
     "+Reclaim, victims restart": ["--plugin=Reclaim"],
     "+Reclaim, victims resume": ["--plugin=Reclaim", "--evicted=resume"],
+    "+Reclaim, spareAfter=8h": ["--plugin=Reclaim", "--plugin-arg=Reclaim.spareAfter=8h"],
+    "+Reclaim, minRuntime=10m": ["--plugin=Reclaim", "--plugin-arg=Reclaim.minRuntime=10m"],
 }
 
 
@@ -49,13 +51,24 @@ def print_cost(policy: str, rounds: int) -> None:
     print(f"{policy:11} {median(ratios):5.2f} times, goal {GOALS[policy]}", flush=True)
 
 
+def effects(summary: dict[str, Any]) -> list[str]:
+    """The mean and the longest delay, the worst queue's mean delay, the time queued, the excess and the lost work."""
+    delay = summary["delay_seconds"]
+    worst_queue = max(queue["delay_seconds"]["mean"] or 0 for queue in summary["queues"].values())
+    return [
+        f"{delay['mean']:,.0f} s",
+        f"{delay['max'] / 3600:,.0f} h",
+        f"{worst_queue / 3600:.1f} h",
+        f"{summary['queued_seconds']['mean']:,.0f} s",
+        f"{summary['excess_gpu_seconds'] / 3600:,.0f}",
+        f"{summary['gpu_seconds']['lost'] / 3600:,.0f}",
+    ]
+
+
 def print_effects(policy: str) -> None:
     for name, options in EFFECTS.items():
         _, summary = replay(policy, *options)
-        queued, beyond = summary["queued_seconds"]["mean"], summary["excess_gpu_seconds"] / 3600
-        lost = summary["gpu_seconds"]["lost"] / 3600
-        delay = summary["delay_seconds"]["mean"]
-        print(f"| {policy}{name} | {delay:,.0f} s | {queued:,.0f} s | {beyond:,.0f} | {lost:,.0f} |", flush=True)
+        print(f"| {policy}{name} | {' | '.join(effects(summary))} |", flush=True)
 
 
 def main() -> None:
