@@ -22,7 +22,9 @@ _NO_GAPS = ("deadlock", FIRST_WAIT_ONLY.partition(";")[0])  # older run folders 
 
 
 def not_judged_in(run: Run) -> list[str]:
-    return list(dict.fromkeys([*_of_trace(run), *(text for text in run.warnings if not text.startswith(_NO_GAPS))]))
+    first_skipped = run.summary.get("trace", {}).get("first_skipped")  # it stands beside the count of such lines
+    left_out = (*_NO_GAPS, first_skipped) if first_skipped else _NO_GAPS
+    return list(dict.fromkeys([*_of_trace(run), *(text for text in run.warnings if not text.startswith(left_out))]))
 
 
 def _of_trace(run: Run) -> Iterator[str]:
