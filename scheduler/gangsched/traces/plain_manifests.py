@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from copy import deepcopy
 from io import BytesIO
 
 from gangsched.documents import yaml_lines
@@ -14,14 +15,17 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import class_kinds
 from gangsched.manifests.reading.lists import flattened, list_item
 from gangsched.manifests.reading.sources import Source, source_of
-from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.reading.unchecked import dig, text_at
+from gangsched.manifests.reading.uncreated import expand_apart
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched.traces.events import TraceEvent
 from gangsched.traces.lists.list_text import ListText
 from gangsched.traces.native.event_forms import as_json, first_keys
 from gangsched.traces.native.trace import NativeTrace
 from gangsched.traces.reading import TraceText
+from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import InputError
+from gangsched_framework.objects import Pod
 
 _FIRST_KEYS = ("apiVersion", "kind", "metadata", "spec", "status", "data", "description", "globalDefault", "value")
 _DATE_OR_WATCH = re.compile(
@@ -61,7 +65,8 @@ class PlainManifests(NativeTrace):
             others = listed(dict.fromkeys(printable(text_at(each, "kind")) for _, each in manifests))
             what = f"only objects of kind {others}" if manifests else "no object"
             raise text.complaints.at(0, found(what, expected))
-        self._lines = ((line, as_json({"t": 0, "add": each}, text.complaints.place(line))) for line, each in manifests)
+        events = ((line, {"t": 0, "add": self._with_timed_pods(each)}) for line, each in manifests)
+        self._lines = ((line, as_json(event, text.complaints.place(line))) for line, event in events)
 
     def sha256(self) -> str:
         return self._sha256()
@@ -70,6 +75,29 @@ class PlainManifests(NativeTrace):
         if not self._complaints.lenient:
             self._check()
         return super().events()
+
+    def _with_timed_pods(self, manifest: Raw) -> Raw:
+        """Move a workload's duration to its pod template, if it has no group to take it and all its pods run at once.
+
+        An event trace can end such a workload by deleting it, but here it would run for ever.
+        """
+        own, template = dig(manifest, "metadata", "annotations"), dig(manifest, "spec", "template")
+        if not (text_at(own, DURATION) and dig(template, "spec", "containers") and self._is_groupless(manifest)):
+            return manifest
+        timed = deepcopy(dict(manifest))
+        of_pods = timed["spec"]["template"]["metadata"] = {**(dig(template, "metadata") or {})}
+        timed["metadata"]["annotations"] = {key: text for key, text in own.items() if key != DURATION}
+        of_pods["annotations"] = {DURATION: own[DURATION], **(of_pods.get("annotations") or {})}
+        return timed
+
+    def _is_groupless(self, manifest: Raw) -> bool:
+        """Whether the workload creates only pods without a group, and none later."""
+        try:
+            made = list(expand_apart(self.decoder.context, manifest, strict=False))
+        except InputError:  # its event reports the fault
+            return False
+        has_later_pods = (dig(manifest, "spec", "completions") or 0) > len(made)
+        return bool(made) and not has_later_pods and all(isinstance(each, Pod) and not each.group_name for each in made)
 
     def _check(self) -> None:
         """Refuse what ``gangsched run`` refuses. An event trace only warns of some faults, for its older files."""

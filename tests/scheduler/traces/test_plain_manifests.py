@@ -47,6 +47,15 @@ def test_a_program_may_give_manifests_or_objects():
     assert replay_trace([node("n1"), make_node("n2").obj(), make_pod("p").obj()]).bindings == {"default/p": "n1"}
 
 
+@pytest.mark.parametrize(("completions", "end"), [(2, 60), (4, 0)])
+def test_a_job_without_a_group_passes_its_duration_to_pods_that_run_at_once(completions, end):
+    manifest, notes = job("a", pods=2, gpus=4), []
+    manifest["metadata"]["annotations"] = {"gangsched.dev/duration": "1m"}
+    manifest["spec"]["completions"] = completions
+    assert replay_trace([manifest], "1x8gpu", on_note=notes.append).summary["end_seconds"] == end
+    assert any("has no effect" in note for note in notes) == (not end)
+
+
 def test_the_run_folder_has_the_hash_of_the_file(tmp_path):
     replayed(tmp_path, content := gzip.compress(FORMS["documents"].encode()), out=tmp_path / "run")
     run = json.loads((tmp_path / "run/run.json").read_text())
