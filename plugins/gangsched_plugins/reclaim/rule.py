@@ -35,17 +35,17 @@ _ROUNDING = 1e-12
 """The relative error of an amount. It exceeds ε for the bytes of memory in a large cluster."""
 
 
-class Loss(NamedTuple):
+class QueueLoss(NamedTuple):
     """What a queue loses in all, and the distinct requests of its victims. Pods that go together are one victim."""
 
     total: Vector = ()
     victims: frozenset[Vector] = frozenset()
 
 
-Losses = Mapping[str, Loss]
+Losses = Mapping[str, QueueLoss]
 """By the name of the queue. A parent queue loses what the queues below it do."""
 
-_NO_LOSS = Loss()
+_NO_LOSS = QueueLoss()
 
 
 class Margin(NamedTuple):
@@ -213,7 +213,7 @@ class ReclaimRight:
         more = dict(losses)
         for each in self.reclaimees[tenant]:
             earlier = losses.get(each.queue.name, _NO_LOSS)
-            loss = more[each.queue.name] = Loss(plus(earlier.total, request), earlier.victims | {request})
+            loss = more[each.queue.name] = QueueLoss(plus(earlier.total, request), earlier.victims | {request})
             if not (self._may_lose(each, loss) and self._keeps_guarantee(each, loss.total)):
                 return None
         return more
@@ -237,7 +237,7 @@ class ReclaimRight:
 
     # --- the second and the third sentence ----------------------------------------------------------------------------
 
-    def _may_lose(self, queue: Entitlement, loss: Loss) -> bool:
+    def _may_lose(self, queue: Entitlement, loss: QueueLoss) -> bool:
         """Return whether each victim holds a resource of which the queue may lose that much. The largest is last."""
         justifying = [
             at
