@@ -84,18 +84,26 @@ def open_trace(
     if known == "native" or (known is None and is_event_trace(text)):
         return _open_events(text, given, pod_per_gpu, kinds, objects)
     refuse_recording(text.head(_LINES_OF_RECORDING), complaints)
+    source = _open_objects(text, known, given, pod_per_gpu, kinds)
+    return _open_text(text, known, given, pod_per_gpu, kinds) if source is None else source
+
+
+def _open_objects(
+    text: TraceText, known: Format | None, given: Mapping[str, str], pod_per_gpu: bool, kinds: WorkloadKinds
+) -> EventSource | None:
+    """Open Kubernetes objects, as a history or as plain manifests. Any other text gives None."""
     watched = known in (None, WORKLOADS) and is_watch(text) and not is_job_list(text)
     is_listed, may_be_plain = watched or _is_list(text, known, given), known is None and not given
     if is_listed or (may_be_plain and begins_with_manifest(text)):
         listed = ListText(text, is_watch=watched)
-        refuse_kwoks_recording(listed.content, complaints)
+        refuse_kwoks_recording(listed.content, text.complaints)
         if may_be_plain and (not is_listed or is_undated(listed)):
             _refuse_table_options(given, pod_per_gpu)
             return PlainManifests(listed, kinds)
         source = _open_list(listed, known, given, pod_per_gpu, kinds)
         note_dropped(source.decoder.context.facts, sorted(listed.dropped))
         return source
-    return _open_text(text, known, given, pod_per_gpu, kinds)
+    return None
 
 
 def event_header(trace: Any) -> TraceHeader:
