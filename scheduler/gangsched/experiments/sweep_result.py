@@ -12,8 +12,9 @@ from gangsched.documents.columns import counted
 from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.documents.notebook import ShownAsText
 from gangsched.documents.writing import write_whole
-from gangsched.experiments.judging.cheapest import Choice
+from gangsched.experiments.judging.cheapest import Candidate, Choice
 from gangsched.experiments.judging.effects import Effect, Values, paired_effect
+from gangsched.experiments.judging.figures import Value
 from gangsched.experiments.judging.headline import Headline, headline_of
 from gangsched.experiments.judging.intervals import mean_interval
 from gangsched.experiments.judging.metrics import LOST_WORK, METRICS, WEIGHTED_DELAY, shown
@@ -23,6 +24,7 @@ from gangsched.experiments.text import cheapest_text
 from gangsched.experiments.text.effect_text import advice, change_text, evidence_text
 from gangsched.experiments.text.opening import verdict_on_times
 from gangsched.experiments.text.prices import Prices
+from gangsched.experiments.text.sweep_prices import Columns, columns_of
 from gangsched.experiments.text.tables import Cells, Missed
 from gangsched.experiments.text.views import markdown_table, not_judged_markdown, not_judged_text
 from gangsched.experiments.text.wording import as_sentence
@@ -80,7 +82,7 @@ class Sweep(ShownAsText):
     ) -> None:
         self.runs = runs
         self._choice, self._own_advice = choice or Choice(), list(advice)
-        self._on_trace = {setting_of(each.labels): each.on_trace for each in self._choice.candidates}
+        self._candidates = {setting_of(each.labels): each for each in self._choice.candidates}
         self.not_judged = list(not_judged)
         self.warnings = list(dict.fromkeys([*warnings, *self._own_advice]))
         self.reused = reused
@@ -163,15 +165,18 @@ class Sweep(ShownAsText):
         return effects
 
     def _values(self, setting: Setting, metric: str, resamples: list[Row]) -> Values:
-        on_trace = Values.of(self._on_trace.get(setting), (), metric)
+        own = self._candidates.get(setting)
+        on_trace = Values.of(None if own is None else own.on_trace, (), metric)
         return on_trace._replace(resamples=[row.get(metric) for row in resamples])
 
     def document(self) -> dict[str, Any]:
         """Return the document that ``gangsched sweep -o json`` prints."""
         tables = {"table": self.table, "runs": self.runs, "effects": self.effects}
-        judged = {"settings": self.settings, "cheapest": self.cheapest, "verdict": self.verdict}
+        judged: Row = {"settings": self.settings, "cheapest": self.cheapest, "verdict": self.verdict}
         rest = {"not_judged": self.not_judged, "reused": self.reused, "warnings": self.warnings}
-        return tables | (judged if self._choice.goals else {}) | rest
+        if not self._choice.goals:
+            judged = {"verdict": self._price_sentences} if self._priced else {}
+        return tables | judged | rest
 
     def chart(self) -> Figure:
         """Return a matplotlib figure that plots cost against one metric, for each combination that the sweep tried.
@@ -191,7 +196,7 @@ class Sweep(ShownAsText):
         """
         check_report(path)
         cells = cheapest_text.table(self._choice) if self._choice.goals else self._means()
-        page = sweep_page(self._choice, self.verdict or self._prices, cells, self.not_judged, command)
+        page = sweep_page(self._choice, self.verdict or self._price_sentences, cells, self.not_judged, command)
         os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
         write_whole(os.fspath(path), page.encode())
 
@@ -243,7 +248,7 @@ class Sweep(ShownAsText):
 
     @cached_property
     def _headline(self) -> Headline:
-        on_trace = (each.whole.metrics for each in self._on_trace.values() if each is not None)
+        on_trace = (each.on_trace.whole.metrics for each in self._choice.candidates if each.on_trace is not None)
         return headline_of([*self.runs, *on_trace])
 
     def _means(self) -> Cells:
@@ -260,11 +265,16 @@ class Sweep(ShownAsText):
         titles |= _OTHER_COLUMNS
         shown_anyway = {name for name in titles if METRICS[name].unit not in only_if_used} - {LOST_WORK}
         headlines = {name: title for name, title in titles.items() if name in used | shown_anyway}
-        lines = [[*map(str.upper, axes), "RUNS", *headlines.values()]]
+        of_prices: Columns = {}
+        for prices in self._priced[:_MOST_PRICES]:
+            named = [each for each in prices.named(1) if each.value is not None or each.metric not in headlines]
+            of_prices |= columns_of(named, prices.outcome)
+        lines = [[*map(str.upper, axes), "RUNS", *headlines.values(), *of_prices.values()]]
         for setting, run in {setting_of(run): run for run in self.runs}.items():
             count = cells.get((setting, "jobs"), {"n": 0})["n"]
-            figures = (_with_interval(cells.get((setting, name))) for name in headlines)
-            lines.append([*(_label(run[axis]) for axis in axes), str(count), *figures])
+            means = [cells.get((setting, name)) for name in headlines]
+            means += [_mean_of(self._candidates[setting], name, value) for name, value in of_prices]
+            lines.append([*(_label(run[axis]) for axis in axes), str(count), *map(_with_interval, means)])
         return lines
 
     @cached_property
@@ -283,7 +293,7 @@ class Sweep(ShownAsText):
     @cached_property
     def _comparisons(self) -> list[Outcome]:
         """A comparison of each setting with its baseline."""
-        candidates = {setting_of(each.labels): each for each in self._choice.candidates}
+        candidates = self._candidates
 
         def name(setting: Setting) -> str:
             parts = ((axis, _label(part)) for axis, part in zip(AXES, setting, strict=True) if axis in self._axes)
@@ -296,16 +306,20 @@ class Sweep(ShownAsText):
         return [each for each in outcomes if each is not None]
 
     @cached_property
-    def _prices(self) -> list[str]:
-        """The verdict of ``compare`` on each setting that has a price, which the means and effects would hide."""
-        every = ((outcome, Prices(outcome, with_figures=True)) for outcome in self._comparisons)
-        sentences = [verdict_on_times(outcome, prices) for outcome, prices in every if prices.of(1)]
-        hidden = len(sentences[_MOST_PRICES:])
-        more = [f"{counted(hidden, '[more setting has|more settings have]')} such losses."] if hidden else []
-        return [*map(on_one_line, sentences[:_MOST_PRICES]), *more]
+    def _priced(self) -> list[Prices]:
+        """The prices of each setting that has any, which the means and effects would hide."""
+        return [prices for prices in map(Prices, self._comparisons) if prices.named(1)]
+
+    @cached_property
+    def _price_sentences(self) -> list[str]:
+        """The verdict of ``compare`` on the first of those settings."""
+        sentences = [on_one_line(verdict_on_times(each.outcome, each)) for each in self._priced[:_MOST_PRICES]]
+        if hidden := len(self._priced[_MOST_PRICES:]):
+            sentences.append(f"{counted(hidden, '[more setting has|more settings have]')} such losses.")
+        return sentences
 
     def _advice(self) -> list[str]:
-        opening = [*self._prices, *filter(None, [self._headline.meaning])]
+        opening = [*self._price_sentences, *filter(None, [self._headline.meaning])]
         if len(self.runs) > 1 and all(run["seed"] is None for run in self.runs):
             return [*opening, "These are the figures in this one run; --seeds tells whether a difference is noise."]
         return [*opening, *advice(cast(list[Effect], self._headline_effects))]
@@ -348,6 +362,13 @@ def _label(value: object) -> str:
     The cluster is None if the run uses the nodes that the trace defines. None becomes ``-``.
     """
     return "-" if value is None else str(value)
+
+
+def _mean_of(setting: Candidate, metric: str, value: Value | None) -> Row | None:
+    """Return a row like those of ``Sweep.table`` for only some jobs, or None if no replay has such jobs."""
+    figures = (each.metric(metric, value) for each in setting.resamples or [setting.on_trace] if each is not None)
+    known = [each for each in figures if each is not None]
+    return {"metric": metric} | mean_interval(known) if known else None
 
 
 def _with_interval(row: Row | None) -> str:

@@ -240,6 +240,12 @@ def test_a_jobs_row_adds_up_its_pods_and_counts_its_recorded_wait_from_its_arriv
     assert job == ("a", 2, 2, 3, 30, 4, 7, "job/a")
 
 
+def test_the_estimated_part_of_the_gpu_time_counts_the_completions_that_ran_in_turn(tmp_path):
+    events = [line for turn in range(3) for line in ran(100 * turn, owned(f"a-{turn}"))]
+    events += [add(300, owned("a-3")), *ran(300, owned("b-0", owner="b"))]
+    assert recorded(tmp_path, events).summary["estimated"] == {"jobs": 1, "gpu_time": 0.8}
+
+
 @pytest.mark.parametrize(("gpus", "part"), [(1, 2 / 3), (0, None)])
 def test_a_tree_that_had_not_ended_is_one_estimated_job(tmp_path, gpus, part):
     waiting = [add(0, owned(f"{name}-0", "", labels={}, gpus=gpus, in_group=name)) for name in "gh"]

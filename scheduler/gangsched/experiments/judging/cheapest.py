@@ -7,7 +7,7 @@ from functools import cached_property
 
 from attrs import field, frozen
 
-from gangsched.experiments.judging.figures import Figures, Measured
+from gangsched.experiments.judging.figures import Figures, Measured, Value
 from gangsched.experiments.judging.goals import Goal, Replays, Verdict
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.queue_check import QueueCheck
@@ -46,8 +46,8 @@ class Candidate:
         """
         return self.labels["trace"], self.labels["load"]
 
-    def metric(self, name: str) -> float | None:
-        return None if self.on_trace is None else self.on_trace.metric(name)
+    def metric(self, name: str, value: Value | None = None) -> float | None:
+        return None if self.on_trace is None else self.on_trace.metric(name, value)
 
 
 @frozen(eq=False)
@@ -130,7 +130,7 @@ class Choice:
         for goal in self.goals:
             yield from goal.verdicts(ours, theirs, by_rows=self.by is not None)
 
-    def compared(self, baseline: Candidate, own: Candidate, names: Sequence[str]) -> Outcome | None:
+    def compared(self, baseline: Candidate, own: Candidate, names: Sequence[str] = ("", "")) -> Outcome | None:
         """Return a comparison of two settings under these ``names``, or None if the main replay of either failed."""
         if baseline.on_trace is None or own.on_trace is None:
             return None

@@ -10,7 +10,8 @@ from gangsched.experiments.judging.cheapest import Candidate, Choice, Judged
 from gangsched.experiments.judging.figures import value_text
 from gangsched.experiments.judging.goals import Goal, Verdict, may_be_noise
 from gangsched.experiments.judging.metrics import METRICS, metric_named, shown
-from gangsched.experiments.text.prices import Prices
+from gangsched.experiments.text.prices import clauses_of
+from gangsched.experiments.text.sweep_prices import Columns, prices_of_winner
 from gangsched.experiments.text.tables import Best, Cells, Missed, verdict_evidence
 from gangsched.experiments.text.unserved import named_jobs
 from gangsched.queue_check import QueueCheck
@@ -119,12 +120,13 @@ def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[s
 
 
 def _but(winner: Judged, choice: Choice, names: Names) -> str:
-    """Return the end of a sentence that names a winner's prices against the first setting, or '' if it has none."""
-    own, first = winner.candidate, choice.first_like(winner.candidate)
-    outcome = None if own is first else choice.compared(first, own, [names.of(first), names.of(own)])
-    if outcome is None or not (prices := Prices(outcome, with_figures=True).text(1)):
+    """Return the end of a sentence that names a winner's prices, or '' if it has none."""
+    if (priced := prices_of_winner(winner.candidate, choice)) is None:
         return ""
-    return f", but {prices} against the first setting ({names.of(first)}), which no goal limits"
+    other = names.of(priced.against)
+    if priced.against is choice.first_like(winner.candidate):
+        other = f"the first setting ({other})"
+    return f", but {clauses_of(priced.prices)} against {other}, which no goal limits"
 
 
 def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: Names) -> Iterator[str]:
@@ -258,8 +260,9 @@ def table(choice: Choice, most: int | None = None) -> Cells:
     goals = list(
         {(goal.metric, goal.is_upper_bound): goal for goal in choice.goals if goal.metric != cost.name}.values()
     )
-    titles = [cost.title, *(title_of(goal, choice) for goal in goals), "goal" if len(choice.goals) == 1 else "goals"]
-    lines = [[*names.header(), *map(str.upper, titles)]]
+    titles, of_prices = [cost.title, *(title_of(goal, choice) for goal in goals)], _columns_of_prices(choice)
+    last = "GOAL" if len(choice.goals) == 1 else "GOALS"
+    lines = [[*names.header(), *map(str.upper, titles), *of_prices.values(), last]]
     for rivals in choice.rivals:
         best = next((at for at, each in enumerate(rivals) if each.is_met), len(rivals))
         count = len(rivals) if most is None else max(1, most // len(choice.rivals))
@@ -268,9 +271,20 @@ def table(choice: Choice, most: int | None = None) -> Cells:
         first = max(0, min(best - count // 2, len(rivals) - count))
         for judged in rivals[first : first + count]:
             figures = [shown(measured(judged, goal), metric_named(goal.metric).unit) for goal in goals]
+            figures += [shown(judged.candidate.metric(name, value), METRICS[name].unit) for name, value in of_prices]
             own_cost = shown(judged.candidate.metric(cost.name), cost.unit)
             lines.append([*names.cells(judged.candidate), own_cost, *figures, _verdict(judged, judged in cheapest)])
     return lines
+
+
+def _columns_of_prices(choice: Choice) -> Columns:
+    """Return the columns for the prices of each setting that the sentences name as a winner."""
+    winners = [choice.cheapest]
+    for rivals in choice.rivals:
+        winners += [next((each for each in rivals if each.is_met), None)]
+        winners += [next((each for each in rivals if each.is_always_met), None)]
+    priced = (prices_of_winner(each.candidate, choice) for each in dict.fromkeys(winners) if each)
+    return {key: title for each in priced if each for key, title in each.columns.items()}
 
 
 def _verdict(judged: Judged, is_cheapest: bool) -> str:

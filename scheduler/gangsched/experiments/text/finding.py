@@ -62,7 +62,7 @@ class Words(NamedTuple):
 
 def finding(outcome: Outcome, recorded: Row | None, estimated: Estimated | None = None) -> Finding:
     """Give the verdict, and the facts that a reader without the table needs to trust it or to doubt it."""
-    words, headline = Words.of(outcome), outcome.headline
+    words, prices, headline = Words.of(outcome), Prices(outcome), outcome.headline
     best = outcome.best(headline.mean)
     of_estimates = "" if estimated is None else estimated.sentence()
     changes = (
@@ -72,7 +72,7 @@ def finding(outcome: Outcome, recorded: Row | None, estimated: Estimated | None 
     )
     sentences = [*words.verdict, *changes, *words.losers, *_intervals(outcome), *words.doubts, of_estimates]
     details = [_opposite_maximum(outcome, index) for index in outcome.changed_runs]
-    details += map(Prices(outcome).sentence, outcome.changed_runs)
+    details += (prices.sentence(index, prices.times(index)) for index in outcome.changed_runs)
     if recorded is not None:
         whose = ", for the jobs that had started" if of_estimates else ""
         details.append(f"The trace recorded a mean wait of {shown(recorded['wait_mean'], 'seconds')}{whose}.")
@@ -144,8 +144,8 @@ def _repeats(outcome: Outcome, prices: Prices) -> list[str]:
     """Return the sentences on losers that only repeat the verdict and the table, if several runs have one."""
     if len(outcome.changed_runs) > MOST_RUNS_NAMED:  # then the verdict names no loser
         return []
-    named = ((index, price) for index in outcome.changed_runs for price in prices.of(index))
-    plain = {f"Under {outcome.labels[index]}, {prices.measured(index, price)}." for index, price in named}
+    named = ((index, price) for index in outcome.changed_runs for price in prices.named(index))
+    plain = {prices.sentence(index, [price]) for index, price in named if price.metric == outcome.headline.mean}
     repeats = [text for text in map(prices.rows.loser_sentence, outcome.changed_runs) if text in plain]
     return repeats if len(repeats) > 1 else []
 

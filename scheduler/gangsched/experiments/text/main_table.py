@@ -36,6 +36,12 @@ def title_of(metric: str, outcome: Outcome) -> str:
     return f"{METRICS[metric].title} (less is fairer)" if metric in EXCESS else METRICS[metric].title
 
 
+def title_of_price(metric: str, value: Value | None, outcome: Outcome, *, upper: bool = False) -> str:
+    """Return a title that needs no heading above it, such as ``delay, mean, jobs with 5-8 GPUs``."""
+    title = title_of(metric, outcome).upper() if upper else title_of(metric, outcome)
+    return title if value is None else f"{title}, {outcome.row_name(value)}"
+
+
 def _is_all_time_queued(outcome: Outcome) -> bool:
     """Return whether every run's delay equals its time queued. An old run folder has no delay to tell by."""
     return outcome.headline is QUEUED and all(run.metric(DELAY.mean) is not None for run in outcome.runs)
@@ -185,9 +191,8 @@ class MainTable:
         ]
 
     def _line_of_price(self, metric: str, value: Value) -> list[str]:
-        """Return the line of one metric for some jobs, with a title that needs no heading above it."""
         _, *cells, _ = self._line(metric, value)
-        return [f"{title_of(metric, self.outcome)}, {self.outcome.row_name(value)}", *cells]
+        return [title_of_price(metric, value, self.outcome), *cells]
 
     def _goal_cell(self, metric: str, value: Value | None) -> str:
         """Return the worst verdict of a line. The first line of a queue stands for all goals, whatever their metric."""

@@ -9,7 +9,7 @@ from gangsched.experiments.judging.effects import is_about_equal
 from gangsched.experiments.judging.figures import value_text
 from gangsched.experiments.judging.goals import Verdict, may_be_luck, may_be_noise
 from gangsched.experiments.judging.outcome import Outcome
-from gangsched.experiments.text.prices import Prices
+from gangsched.experiments.text.prices import Prices, clauses_of
 from gangsched.experiments.text.run_result import Result, result_of
 from gangsched.experiments.text.tables import verdict_evidence
 from gangsched.experiments.text.wording import MOST_RUNS_NAMED, named_runs
@@ -92,7 +92,7 @@ def _reservations(outcome: Outcome, prices: Prices) -> str:
     cover, such as more lost GPU time. Another warns that the pass may be luck, if a goal is met on only a few of the
     random variations of the trace (``--seeds``).
     """
-    goals, harms = outcome.goals, prices.text(len(outcome.runs) - 1)
+    goals, harms = outcome.goals, clauses_of(prices.named(len(outcome.runs) - 1))
     text = f", but {harms}, which no goal limits" if harms else ""
     if lucky := list(filter(may_be_luck, outcome.verdicts)):
         least = min(lucky, key=lambda verdict: verdict["met_in"] / verdict["resamples"])
@@ -142,7 +142,7 @@ def _best_of(outcome: Outcome, cutting: Sequence[int]) -> int | None:
 
 def _but(outcome: Outcome, prices: Prices, index: int) -> str:
     """Return the end of a sentence that names the prices of a run's result, or ''."""
-    if not (text := prices.text(index)):
+    if not (text := clauses_of(prices.named(index))):
         return ""
     if len(outcome.changed_runs) > MOST_RUNS_NAMED:  # or each run would need a sentence of its own
         return f", but some jobs are {'better' if result_of(outcome, index).is_bad_news else 'worse'} off"

@@ -33,147 +33,128 @@ _LEAST_PART, _LEAST_SECONDS = 0.1, 60
 
 
 class Price(NamedTuple):
-    """One loss, as a ``clause`` of the verdict. The table's line for ``metric`` and the row ``value`` backs it.
-
-    ``is_time`` marks the mean completion, the delay weighted by GPUs and a size class's mean, which compete by ratio.
-    """
+    """One loss, as a ``clause`` of the verdict. The table's figures for ``metric`` and the row ``value`` back it."""
 
     clause: str
     metric: str
     value: Value | None = None
-    is_time: bool = False
 
 
 @frozen(slots=False)
 class Prices:
-    """Lists the prices of each later run of a comparison. ``index`` is that of a run.
+    """Lists the prices of each later run of a comparison, unless a goal limits them. ``index`` is that of a run."""
 
-    A sweep's table has no line for each price, so its sentences are made ``with_figures``.
-    """
-
-    _outcome: Outcome
-    _with_figures: bool = False
+    outcome: Outcome
 
     @cached_property
     def rows(self) -> RowChanges:
-        return RowChanges(self._outcome)
+        return RowChanges(self.outcome)
 
-    def of(self, index: int) -> list[Price]:
-        """Return every price of a run that no goal limits. The times come last, and the largest ratio first.
+    def of(self, index: int, *, most_times: int | None = None) -> list[Price]:
+        """Return the prices of a run, with its ``times`` last."""
+        times = self.times(index)[:most_times]
+        if self._is_bad_news(index):
+            return times
+        return [*self._unserved(index), *self._lost_work(index), *self._losing_row(index), *times]
 
-        Bad news has no price, unless it makes the baseline the winner. Then the prices are the baseline's.
+    def named(self, index: int) -> list[Price]:
+        """Return the prices that the verdict names. Of the ``times``, that is only the largest."""
+        return self.of(index, most_times=1)
+
+    def times(self, index: int) -> list[Price]:
+        """Return those of the mean completion, the weighted delay and the size classes' means that grow enough.
+
+        The largest ratio comes first. Bad news has no price, unless it makes the baseline the winner. Then the times
+        that fall are the baseline's prices.
         """
-        outcome = self._outcome
-        if index == 0:
+        outcome, of_baseline = self.outcome, self._is_bad_news(index)
+        if of_baseline and (result_of(outcome, index) is not Result.RAISES or outcome.best(outcome.headline.mean) != 0):
             return []
-        if not outcome.goals and (result := result_of(outcome, index)).is_bad_news:
-            baseline_wins = result is Result.RAISES and outcome.best(outcome.headline.mean) == 0
-            return self._times(index, of_baseline=True) if baseline_wins else []
-        return [*self._unserved(index), *self._lost_work(index), *self._losing_row(index), *self._times(index)]
+        verb, loss = ("falls", "better") if of_baseline else ("grows", "worse")
+        sizes = {}
+        for subject, metric, value in self._unlimited_times():
+            pair = outcome.pair(index, value).reversed() if of_baseline else outcome.pair(index, value)
+            size = _growth(pair, metric, 0 if of_baseline else self._allowed_rise(index, metric))
+            if size and (not outcome.seed_count or outcome.clear_change(index, metric, value) == loss):
+                sizes[Price(f"{subject} {'clearly ' * bool(outcome.seed_count)}{verb}", metric, value)] = size
+        return sorted(sizes, key=sizes.__getitem__, reverse=True)
 
-    def text(self, index: int) -> str:
-        """Return what follows "but" in the verdict, or '' if the run has no price. It names only the largest time."""
-        prices = self.of(index)
-        named = [each for each in prices if not each.is_time] + [each for each in prices if each.is_time][:1]
-        clauses = [self.measured(index, each) if self._with_figures else each.clause for each in named]
-        return joined(clauses) if clauses else ""
+    def sentence(self, index: int, prices: Sequence[Price]) -> str:
+        """Return a sentence with the figures of these prices, which must be times, or '' if there are none."""
+        figures = (self.outcome.pair(index, each.value).values(each.metric) for each in prices)
+        clauses = [
+            f"{each.clause} {from_to(old or 0, new or 0)}" for each, (old, new) in zip(prices, figures, strict=True)
+        ]
+        return f"Under {self.outcome.labels[index]}, {joined(clauses)}." if clauses else ""
 
-    def sentence(self, index: int) -> str:
-        """Return a sentence with the figures of the times that are prices, or '' if there are none."""
-        clauses = [self.measured(index, price) for price in self.of(index) if price.is_time]
-        return f"Under {self._outcome.labels[index]}, {joined(clauses)}." if clauses else ""
-
-    def measured(self, index: int, price: Price) -> str:
-        """Return the price's clause, with the figures of both runs if it is about a mean time."""
-        before, after = self._outcome.pair(index, price.value).values(price.metric)
-        is_mean = price.is_time or price.metric == self._outcome.headline.mean
-        return (
-            f"{price.clause} {from_to(before, after)}"
-            if is_mean and before is not None and after is not None
-            else price.clause
-        )
+    def _is_bad_news(self, index: int) -> bool:
+        return not self.outcome.goals and result_of(self.outcome, index).is_bad_news
 
     def _unserved(self, index: int) -> Iterator[Price]:
-        pair = self._outcome.pair(index)
-        if (count := pair.newly_unserved) and not any(goal.needs_served_jobs for goal in self._outcome.goals):
+        pair = self.outcome.pair(index)
+        if (count := pair.newly_unserved) and not any(goal.needs_served_jobs for goal in self.outcome.goals):
             clause = f"{counted(count, 'job')} {'is' if count == 1 else 'are'} no longer served"
             failed_before, failed_after = (each or 0 for each in pair.values("failed"))
             of_stopped = "failed" if failed_after > failed_before else "unfinished"
             yield Price(clause, "never_placed" if pair.newly_unplaced else of_stopped)
 
     def _lost_work(self, index: int) -> Iterator[Price]:
-        outcome, hours = self._outcome, more_lost(self._outcome, index)
+        outcome, hours = self.outcome, more_lost(self.outcome, index)
         is_limited = any(goal.metric in (LOST_WORK, "gpu_lost") for goal in outcome.goals)
         if hours > NEGLIGIBLE_PART * (outcome.runs[0].metric(LOST_WORK) or 0) and not is_limited:
             yield Price(f"jobs lose {hours_text(hours)} more GPU hours of work", LOST_WORK)
 
     def _losing_row(self, index: int) -> Iterator[Price]:
-        if not self._goal_limits_each_row and (loss := self.rows.worst_loss(index)):
+        is_limited = self.outcome.by is not None and self._goal_limits_headline
+        if not is_limited and (loss := self.rows.worst_loss(index)):
             yield Price(*loss)
 
     @property
-    def _goal_limits_each_row(self) -> bool:
-        """Whether a goal limits the time that each row loses. A wait or the time queued is only a part of a delay."""
-        outcome = self._outcome
-        parts = ("queued_", "wait_") if outcome.headline is DELAY else ()
-        metrics = (goal.metric for goal in outcome.goals if goal.needs_served_jobs)
-        return outcome.by is not None and any(has_rows(each) and not each.startswith(parts) for each in metrics)
+    def _goal_limits_headline(self) -> bool:
+        """Whether a goal limits the time that jobs lose. A wait or the time queued is only a part of a delay."""
+        parts = ("queued_", "wait_") if self.outcome.headline is DELAY else ()
+        metrics = (goal.metric for goal in self.outcome.goals if goal.needs_served_jobs)
+        return any(has_rows(each) and not each.startswith(parts) for each in metrics)
 
-    def _times(self, index: int, *, of_baseline: bool = False) -> list[Price]:
-        """Return the times that grow, by their ratio. With ``of_baseline``, return those that fall instead."""
-        outcome, prices = self._outcome, []
-        change = f"{'clearly ' * bool(outcome.seed_count)}{'falls' if of_baseline else 'grows'}"
-
-        def pair_of(value: Value | None) -> Pair:
-            return outcome.pair(index, value).reversed() if of_baseline else outcome.pair(index, value)
-
-        for subject, metric, value in self._candidates():
-            times = _growth(pair_of(value), metric, pair_of(None).values(outcome.headline.mean))
-            if times is None or self._is_limited(metric, value):
-                continue
-            if outcome.seed_count and outcome.clear_change(index, metric, value) != ("worse", "better")[of_baseline]:
-                continue
-            before, after = times
-            price = Price(f"{subject} {change}", metric, value, is_time=True)
-            prices.append(((after / before if before else math.inf, after), price))
-        return [price for _, price in sorted(prices, key=lambda each: each[0], reverse=True)]
-
-    def _candidates(self) -> Iterator[tuple[str, str, SizeClass | None]]:
-        """Yield the words, the metric and the row of each time that may be a price."""
-        outcome, headline = self._outcome, self._outcome.headline
-        yield "the mean completion", COMPLETION, None
-        yield f"the {headline.noun} weighted by GPUs", WEIGHTED_DELAY, None
-        for size in outcome.runs[0].sizes:
-            yield f"the mean {headline.noun} of {outcome.row_name(size)}", headline.mean, size
-
-    def _is_limited(self, metric: str, size: SizeClass | None) -> bool:
-        """Return whether a goal limits this time, so that the user has already said how far it may grow."""
-        outcome = self._outcome
+    def _unlimited_times(self) -> Iterator[tuple[str, str, SizeClass | None]]:
+        """Yield the words, the metric and the row of each time that may be a price, because no goal limits it."""
+        outcome, headline = self.outcome, self.outcome.headline
         limited = {goal.metric for goal in outcome.goals if goal.is_upper_bound}
-        if metric == COMPLETION:
-            return not limited.isdisjoint((COMPLETION, "completion_p99"))
-        if outcome.headline.metric("max") in limited or (outcome.by in SIZE_UNITS and self._goal_limits_each_row):
-            return True
-        if size is None:
-            return metric in limited
-        return outcome.headline is not DELAY and size.wait_mean in limited
+        if limited.isdisjoint((COMPLETION, "completion_p99")):
+            yield "the mean completion", COMPLETION, None
+        if headline.metric("max") in limited or (outcome.by in SIZE_UNITS and self._goal_limits_headline):
+            return
+        if WEIGHTED_DELAY not in limited:
+            yield f"the {headline.noun} weighted by GPUs", WEIGHTED_DELAY, None
+        for size in outcome.runs[0].sizes:
+            if headline is DELAY or size.wait_mean not in limited:
+                yield f"the mean {headline.noun} of {outcome.row_name(size)}", headline.mean, size
+
+    def _allowed_rise(self, index: int, metric: str) -> float:
+        """Return the seconds of a time's rise that are no price, because they only repeat the rise of the mean delay.
+
+        That rise is a part of the completion. In the other times, it is excused only if a goal allows it.
+        """
+        before, after = self.outcome.pair(index).values(self.outcome.headline.mean)
+        if before is None or after is None or not (metric == COMPLETION or self._goal_limits_headline):
+            return 0
+        return max(0, after - before)
 
 
-def _growth(pair: Pair, metric: str, headline: Sequence[float | None]) -> tuple[float, float] | None:
-    """Return a time's seconds in both runs if it grows enough to be a price, and otherwise None.
+def clauses_of(prices: Sequence[Price]) -> str:
+    """Return what follows "but" in a verdict, or '' if there are no prices."""
+    return joined([each.clause for each in prices]) if prices else ""
 
-    ``headline`` has the verdict's mean in both runs. If that grows too, it hides only what grows beyond it.
-    """
-    (before, after), (old_mean, new_mean) = pair.values(metric), headline
-    if before is None or after is None or old_mean is None or new_mean is None:
+
+def _growth(pair: Pair, metric: str, allowed: float) -> tuple[float, float] | None:
+    """Return a time's ratio and its later value, or None if it grows too little beyond the ``allowed`` seconds."""
+    before, after = pair.values(metric)
+    if before is None or after is None:
         return None
-    expected, least_after = before, after
-    if metric == COMPLETION:
-        expected += max(0, new_mean - old_mean)
-        least_after = _completion_of_as_many(pair, after)
-    elif new_mean > old_mean:
-        expected = max(before + new_mean - old_mean, before * new_mean / old_mean if old_mean else after)
-    return (before, after) if least_after - expected > max(_LEAST_PART * expected, _LEAST_SECONDS) else None
+    expected, compared = before + allowed, _completion_of_as_many(pair, after) if metric == COMPLETION else after
+    if compared - expected <= max(_LEAST_PART * expected, _LEAST_SECONDS):
+        return None
+    return after / before if before else math.inf, after
 
 
 def _completion_of_as_many(pair: Pair, mean: float) -> float:

@@ -22,7 +22,9 @@ class Estimated(NamedTuple):
     def of(cls, records: Records) -> Estimated:
         if not (own := [job for job in records.jobs if job.is_estimated]):
             return cls()
-        asked, of_all = (sum(job.gpus * (job.duration or 0) for job in jobs) for jobs in (own, records.jobs))
+        # A job's own GPUs are those that it asks for at one time, which leave out a Job's later completions.
+        pods = {(run.job, run.pod): run.gpus * (run.job.duration or 0) for run in records.pods.runs()}
+        asked, of_all = sum(time for (job, _), time in pods.items() if job.is_estimated), sum(pods.values())
         return cls(len({job.tree or job for job in own}), round(asked / of_all, 6) if of_all else None)
 
     @classmethod

@@ -66,7 +66,9 @@ def test_the_report_goes_by_the_delay(tmp_path):
 def test_goals_keep_their_meaning_and_a_pass_names_the_delay_that_they_leave_out():
     of_queued, of_delay = (compared(require=f"{time}_mean<=1h", by="queue") for time in ("queued", "delay"))
     assert (of_queued.goals_met, of_delay.goals_met) == (True, False)
-    assert 'the mean delay of queue "research" grows, which no goal limits' in of_queued.finding["sentences"][0]
+    assert of_queued.finding["sentences"][0].endswith(
+        'the mean delay of queue "research" grows and the delay weighted by GPUs grows, which no goal limits.'
+    )
     assert "delay, mean 20m 1h 3m" in lines_of(of_queued.text())
 
 

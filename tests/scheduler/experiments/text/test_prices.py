@@ -10,10 +10,11 @@ from attrs import evolve
 from gangsched import compare, replay_trace, sweep
 from gangsched.experiments.judging.figures import Figures
 from gangsched.experiments.judging.sizes import SizeClass
+from gangsched.experiments.text import cheapest_text
 from gangsched.experiments.text.finding import finding
 from gangsched.experiments.text.main_table import MainTable
 from tests.scheduler.cli.command import gangsched
-from tests.scheduler.experiments.given_results import figures, outcome
+from tests.scheduler.experiments.given_results import choice, figures, outcome, setting
 
 LARGE = SizeClass("5-8 GPUs")
 COMPLETION, WEIGHTED = "the mean completion", "the time queued weighted by GPUs"
@@ -96,13 +97,23 @@ def test_bad_news_has_a_price_only_if_it_makes_the_baseline_the_winner():
         (run(300, weighted=3000, large=2000), ["delay_gpu_weighted<=3x"], OF_LARGE),
         (run(300, large=2000, queued_max=2000), ["queued_max<=1h"], ""),
         (run(300, large=2000, **{"wait_mean_5-8_gpus": 2000}), ["wait_mean_5-8_gpus<=1h"], ""),
-        (run(1200, 3600, 2000, 2000), [], ""),  # they grow with the mean, which the goal allows
-        (run(1200, 3600, 2000, 2300), [], OF_LARGE),
+        (run(1200, 3600, 1600, 1600), [], ""),  # they grow by as much as the mean, which the goal allows
+        (run(1200, 3600, 1600, 2000), [], OF_LARGE),
     ],
 )
 def test_a_passed_check_names_the_prices_that_no_goal_limits(after, goals, subject):
     assert price(run(600), after, require=["queued_mean<=1h", *goals]) == (
         subject and f"{subject} grows, which no goal limits"
+    )
+
+
+def test_a_growing_mean_excuses_no_loss_unless_a_goal_limits_it():
+    before, after = run(600), run(1200, 3600, 1500, 1600)
+    assert price(before, after, require=["never_placed<=0"]) == f"{OF_LARGE} grows, which no goal limits"
+    runs = outcome(before, after, seeds=2)
+    unclear = evolve(runs, resamples=[runs.resamples[0], [after, run(300, large=1600)]])
+    assert finding(unclear, None)["sentences"][0] == (
+        f"b makes no clear difference to the mean time queued against a, but {OF_LARGE} clearly grows."
     )
 
 
@@ -182,12 +193,16 @@ def test_a_sweep_names_the_prices_also_from_its_cache(tmp_path):
     jobs = [job | {"queue": f"q{job['gpus']}"} for job in JOBS]
     sentence = (
         'In this one replay, sjf cuts the mean time queued against fifo, but the mean time queued of queue "q8" grows '
-        f"from 45s to 9m 5s and {OF_LARGE} grows from 45s to 9m 5s."
+        f"and {OF_LARGE} grows."
     )
     for reused in (0, 2):
         swept = sweep([jobs], "1x8gpu", policies=["fifo", "sjf"], processes=1, cache=tmp_path / "cache", quiet=True)
         assert (swept.reused, sentence in swept.text().splitlines()) == (reused, True)
-    assert "GPU-WEIGHTED QUEUED" in swept.text()
+    assert swept.document()["verdict"] == [sentence]
+    header, of_fifo, of_sjf = lines_of(swept.text())[:3]
+    assert "GPU-WEIGHTED QUEUED" in header
+    assert header.endswith("TIME QUEUED, MEAN, queue q8 TIME QUEUED, MEAN, jobs with 5-8 GPUs")
+    assert (of_fifo.endswith(" 45s 45s"), of_sjf.endswith(" 9m 5s 9m 5s")) == (True, True)
     assert OF_LARGE in swept.markdown()
     swept.write_report(tmp_path / "r.html")
     assert sentence in html.unescape((tmp_path / "r.html").read_text())
@@ -195,8 +210,27 @@ def test_a_sweep_names_the_prices_also_from_its_cache(tmp_path):
 
 def test_slow_gpus_win_a_comparison_and_a_sweep_only_with_their_price():
     assert compare(OVERLAPPING, **ON_SLOW_GPUS).finding["sentences"][0].endswith(f"but {COMPLETION} grows.")
-    (line,) = sweep([OVERLAPPING], require="queued_mean<=1m", processes=1, **ON_SLOW_GPUS).verdict
-    assert f"but {COMPLETION} grows from 1h 5m to 3h against the first setting (1x8gpu,model=H100, under" in line
+    for order, against in ((1, "the first setting (1x8gpu,model=H100"), (-1, "1x8gpu,model=H100")):
+        options = ON_SLOW_GPUS | {"policies": dict([*ON_SLOW_GPUS["policies"].items()][::order])}
+        swept = sweep([OVERLAPPING], require="queued_mean<=1m", processes=1, **options)
+        assert f"but {COMPLETION} grows against {against}" in swept.verdict[0]
+        header, *rows = lines_of(swept.text())[:3]
+        assert header.endswith("COMPLETION, MEAN GOAL")
+        assert [row.endswith((" 1h 5m MISSED", " 3h cheapest, met")) for row in rows] == [True, True]
+
+
+@pytest.mark.parametrize(
+    ("dearer", "subject"),
+    [
+        (run(900, large=100), OF_LARGE),
+        (run(0, completion=1000, weighted=0, large=0), COMPLETION),
+        (run(0, completion=2400, weighted=0, large=0), ""),  # more nodes only shorten the waits
+    ],
+)
+def test_a_first_setting_that_wins_has_its_prices_against_the_others(dearer, subject):
+    settings = evolve(setting(), on_trace=run(600)), evolve(setting(base="2x8gpu"), on_trace=dearer)
+    (line,) = cheapest_text.sentences(choice(*settings, require="never_placed<=0"))
+    assert line.partition(", but ")[2].partition(",")[0] == (subject and f"{subject} grows against 2x8gpu")
 
 
 def test_the_figures_in_an_earlier_cache_have_no_size_classes():
