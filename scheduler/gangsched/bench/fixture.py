@@ -135,11 +135,21 @@ def benchmark_trials(
     benchmark.extra_info.update(
         pods=min(outcome.pods for outcome in outcomes),
         complete=all(outcome.complete for outcome in outcomes),
-        us_per_pod=median(outcome.seconds for outcome in outcomes) * 1e6,
-        cpu_us_per_pod=median(outcome.cpu_seconds for outcome in outcomes) * 1e6,
-        groups_per_second=median(outcome.groups_per_second for outcome in outcomes),
-        **_cycle_percentiles(outcomes),
     )
+    if all(outcome.pods for outcome in outcomes):
+        benchmark.extra_info.update(
+            us_per_pod=median(outcome.seconds for outcome in outcomes) * 1e6,
+            cpu_us_per_pod=median(outcome.cpu_seconds for outcome in outcomes) * 1e6,
+            groups_per_second=median(outcome.groups_per_second for outcome in outcomes),
+            **_cycle_percentiles(outcomes),
+        )
+    else:
+        warnings.warn(
+            "The engine tried no pod during the function, so the round's time includes no scheduling cycle, and there "
+            "are no rates per pod. To time cycles, run the engine for longer, or apply a job or a node first.",
+            GangschedWarning,
+            stacklevel=3,
+        )
     return outcomes[-1]
 
 

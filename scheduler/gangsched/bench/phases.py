@@ -125,10 +125,7 @@ class PhasedTrial:
             self._check(phase)
         self.engine.on_report.remove(count)
         if not attempted:
-            raise GangschedError(
-                "there is nothing to measure: no pod was attempted while the clock ran, that "
-                f"is, in the timed part of the benchmark{self._what_holds_pods()}"
-            )
+            return self._without_attempts()
         counted = self._measured if complete and not self._only_attempted else attempted
         pods = len(counted)
         finished = pods if complete else max(1, pods - self._nominated(attempted))
@@ -144,6 +141,13 @@ class PhasedTrial:
             groups_per_second=len(groups) / watch.wall,
             cycle_seconds=cycle_seconds,
             evicted=self.engine.evicted,
+        )
+
+    def _without_attempts(self) -> Outcome:
+        """Return the outcome of a run that has tried no pod. Here that is a fault, so this raises GangschedError."""
+        raise GangschedError(
+            "there is nothing to measure: no pod was attempted while the clock ran, that "
+            f"is, in the timed part of the benchmark{self._what_holds_pods()}"
         )
 
     def _counted_pods(self, report: CycleReport) -> Iterable[str]:

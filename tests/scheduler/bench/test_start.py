@@ -60,6 +60,13 @@ def test_by_plugin_times_a_copy_of_the_users_plugin(gangsched_benchmark, benchma
     assert start.supplied_plugins[0].calls == calls
 
 
+def test_an_hour_without_an_attempt_has_a_time_but_no_rates(gangsched_benchmark, benchmark):
+    with pytest.warns(GangschedWarning, match="tried no pod"):
+        result = gangsched_benchmark(an_hour, start=engine_at(ROWS, 100, "5x8gpu", quiet=True), rounds=2)
+    assert result.pods == 0
+    assert benchmark.extra_info == {"pods": 0, "complete": True}
+
+
 def test_the_limit_stops_a_function(gangsched_benchmark):
     with pytest.warns(GangschedWarning, match="reached the limit"):
         assert not gangsched_benchmark(an_hour, start=busy(), rounds=1, limit=0).complete
