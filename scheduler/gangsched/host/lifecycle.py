@@ -50,6 +50,10 @@ if TYPE_CHECKING:
     from gangsched.host.grove.controller import Grove
 
 _SUCCEEDED = PodStatus("Succeeded")
+_NO_DATE = (
+    "the trace adds running pods from a cluster but has no start, so their durations count from when they are added, "
+    'not from their startTime; add the time of the dump to the header, as in "start": "2026-03-01T09:00:00Z"'
+)
 MOST_ROUNDS = 1000
 """How often the controllers may react to each other's requests at one instant."""
 
@@ -151,7 +155,11 @@ class Lifecycle:
         """
         now, facts = self._core.now, Facts(self._decoder.context.facts)
         is_dumped = has_server_uid(pod) and pod.key not in self._host.bindings
-        if self._is_history or (is_dumped and not self._has_date):
+        if self._is_history:
+            return now
+        if is_dumped and not self._has_date:
+            if pod.status.start_time is not None:
+                self._decoder.tell(_NO_DATE)
             return now
         return running_since(pod, now, shift_of_dump(facts, (), now) if is_dumped and facts.read_at is not None else 0)
 

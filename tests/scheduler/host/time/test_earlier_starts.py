@@ -58,7 +58,9 @@ def test_overdue_work_ends_at_once_unless_the_trace_has_no_date(start, wait):
     old = running("old", 1, duration="10h")
     old["status"]["startTime"] = "2025-03-01T00:00:00Z"
     trace = [{"gangsched_trace": 1, **start}, {"t": 0, "add": [node("n1"), old, pod("new", "4")]}]
-    assert replay_trace(trace, policy="fifo").whole_jobs[-1]["queued"] == wait
+    notes = []
+    assert replay_trace(trace, policy="fifo", on_note=notes.append).whole_jobs[-1]["queued"] == wait
+    assert any("has no start" in note for note in notes) == (not start)
 
 
 @pytest.mark.parametrize(("evicted", "left"), [("resume", 2 * HOUR), ("restart", 10 * HOUR)])
