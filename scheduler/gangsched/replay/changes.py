@@ -17,8 +17,9 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.sources import is_pipe
 from gangsched.notes import Tell, as_warning
 from gangsched.replay.options import ReplayOptions, nanoseconds, timed_changes
-from gangsched.replay.playing.player import ReplayResult, Stop
+from gangsched.replay.playing.player import Stop
 from gangsched.replay.queues import ONLY_UNDER_KUEUE
+from gangsched.replay.results.records import Records
 from gangsched.replay.studies import with_hostname
 from gangsched.traces.cluster.nodes import with_shared_gpus
 from gangsched.traces.events import EventSource
@@ -26,6 +27,7 @@ from gangsched.traces.plain_manifests import is_about_a_class
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.errors import GangschedError, InputError
 from gangsched_framework.objects import ClusterObject, Node, Pool
+from gangsched_framework.speeds import models_of
 
 
 class Changes:
@@ -33,6 +35,7 @@ class Changes:
 
     def __init__(self, options: ReplayOptions, source: EventSource, engine: Engine, tell: Tell) -> None:
         self._source, self._tell = source, tell
+        self._last_change: int | None = None
         self.stops: list[Stop] = []
         self.machines: list[Node | Pool] = []
         """The nodes and pools that the changes apply, except those of functions."""
@@ -70,6 +73,7 @@ class Changes:
 
         with engine.decoder.leaving_out(is_left_out):
             engine.apply(sources)
+        self._last_change = engine.now
         self._complete_nodes(engine)
 
     def _call(self, text: str, function: Callable[[Engine], object], engine: Engine) -> None:
@@ -83,7 +87,24 @@ class Changes:
                 "runs the cycles that follow, and use engine.fork() for anything else"
             )
         if engine.api_server.requests != requests:
+            self._last_change = now
             self._complete_nodes(engine)
+            self._warn_of_new_models(engine)
+
+    def _warn_of_new_models(self, engine: Engine) -> None:
+        """``--speed`` matches its models before the replay begins, so ``A100`` misses a new ``A100-SXM``."""
+        if not (speeds := engine.core.speeds):
+            return
+        known = {model for node in speeds.nodes for model in models_of(node)}
+        known.update(model for rule in speeds.rules for model in rule.models)
+        for node in engine.core.world.nodes.values():
+            if known.isdisjoint(models := models_of(node)):
+                self._tell(
+                    as_warning(
+                        f"--speed: a function has added a node of the new model {printable(models[0])}, which gets no "
+                        "model's speed; give the model's full name, or give the node to at as an object"
+                    )
+                )
 
     def _complete_nodes(self, engine: Engine) -> None:
         """Give new nodes what a replay of a job table adds to the nodes of ``--nodes``, since its jobs need that."""
@@ -96,13 +117,14 @@ class Changes:
             if (complete.labels, complete.allocatable) != (node.labels, node.allocatable):
                 engine.apply(complete)
 
-    def warnings(self, result: ReplayResult, left: Sequence[Stop]) -> Iterator[str]:
+    def warnings(self, records: Records, left: Sequence[Stop]) -> Iterator[str]:
         """Yield warnings about changes that came too late. ``left`` has the stops that the replay did not reach."""
         if left:
             yield f"--at: the replay gave up before {duration(left[0].time)}, so it made no change from then on"
-        if result.idle_changes:
+        ends = (job.end for job in records.whole_jobs)
+        if self._last_change == records.end > 0 and all(end and end.time < records.end for end in ends):
             yield (
-                f"--at: the change at {duration(result.idle_changes[0])} comes after the last job has ended. It only "
+                f"--at: the change at {duration(records.end)} comes after the last job has ended. It only "
                 "makes the replay longer, which lowers the utilisation"
             )
 

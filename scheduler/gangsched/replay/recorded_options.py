@@ -46,10 +46,6 @@ def at_as_flags(at: At) -> list[str]:
     ]
 
 
-def files_of_at(options: ReplayOptions) -> list[str]:
-    return [path for changes in timed_changes(options.at).values() for path in map(path_of, changes) if path]
-
-
 def _always_recorded(options: ReplayOptions, trace: str, evicted: Fate) -> dict[str, Any]:
     config, plugins = options.config, plugin_sources(options.plugins)
     nodes = [*map(path_of, options.nodes)] if isinstance(options.nodes, list | tuple) else []

@@ -148,6 +148,14 @@ def test_kueues_quota_changes_only_under_kueue():
     assert "--at 10m skips Kueue's objects" in notes
 
 
+@pytest.mark.parametrize(("speed", "end"), [("H=2", 1200), ("H100=2", 900)])
+def test_a_function_that_adds_a_model_without_a_speed_gets_a_warning(speed, end):
+    at = {600: lambda engine: engine.apply("node.yaml")}
+    replay, notes = noted("jobs.csv", "1x8gpu,model=H200", policy="fifo", speed=speed, at=at)
+    assert replay.whole_jobs[1]["finished"] == end
+    assert ("the new model H100" in notes) == (end == 1200)
+
+
 def test_a_change_may_name_a_class_of_the_trace():
     high = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
     events = trace((0, node("n1"), high, pod("low", seconds=100)))

@@ -66,8 +66,6 @@ class ReplayResult:
     has_later_arrivals: bool = field(default=False, kw_only=True)
     has_unplayed_events: bool = field(default=False, kw_only=True)
     """Whether the replay has ended before an event that ``until`` does not leave out."""
-    idle_changes: Sequence[int] = field(default=(), kw_only=True)
-    """The times of the stops that changed the cluster when no job was left to run or to wait."""
 
     @property
     def bindings(self) -> dict[str, str]:
@@ -148,7 +146,6 @@ class Player(Observer):
     _has_requeued: bool = field(default=False, init=False)  # whether this instant has replaced a pod that only waited
     _later_pods: LaterPods = field(factory=LaterPods, init=False)
     _lasts_until: int | None = field(default=None, init=False)  # the replay goes on as if an event came at this time
-    _idle_changes: list[int] = field(factory=list, init=False)
 
     def play(self, stream: Iterator[TraceEvent], present: Sequence[ClusterObject] = ()) -> ReplayResult:
         """Play ``stream`` to its end. ``present`` holds the nodes and queues that exist before its first event."""
@@ -226,13 +223,10 @@ class Player(Observer):
         """Make a replay that would end now last up to ``until``, if a job's pod runs. Returns whether it did so."""
         if self.until is None or self._lasts_until == self.until or self._is_cut() or self._has_given_up():
             return False
-        if has_running_job := self._has_running_job():
+        pods = self.engine.core.world.pods.values()
+        if has_running_job := any(pod.node_name and not pod.terminal and not belongs_to_node(pod) for pod in pods):
             self._lasts_until = self.until
         return has_running_job
-
-    def _has_running_job(self) -> bool:
-        pods = self.engine.core.world.pods.values()
-        return any(pod.node_name and not pod.terminal and not belongs_to_node(pod) for pod in pods)
 
     def _has_given_up(self) -> bool:
         return self.failures is not None and self.failures.is_hopeless
@@ -294,11 +288,9 @@ class Player(Observer):
             self._instant(stop.time)  # a replay that is cut has this instant anyway
         elif engine.now < stop.time:
             self._move_between_instants(stop.time, is_over=is_over)
-        requests, was_idle = api.requests, self._is_idle()
+        requests = api.requests
         stop.act(engine)
         if api.requests != requests:
-            if was_idle and stop.time > self._playback.last_change and self._is_idle():
-                self._idle_changes.append(stop.time)
             self._playback.changed()
             if self.failures is not None:
                 self.failures.progressed()
@@ -314,10 +306,6 @@ class Player(Observer):
             self.engine.core.advance(time - self.engine.now)
         else:
             self.engine.run_until(time, jump=True)
-
-    def _is_idle(self) -> bool:
-        """Whether no job runs, waits or will arrive."""
-        return self._next_event is None and not (self._has_running_job() or self._has_waiting_pods())
 
     def catch_up(self) -> None:
         """If ``watch`` has changed the cluster, run the cycles that follow from that, in the same instant."""
@@ -470,5 +458,4 @@ class Player(Observer):
             stuck_at_permit=() if is_cut else self._playback.pods_stuck_at_permit(),
             has_later_arrivals=self.until is not None and self._next_event is not None,
             has_unplayed_events=self._has_unplayed_events(),
-            idle_changes=self._idle_changes,
         )
