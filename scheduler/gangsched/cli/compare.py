@@ -25,6 +25,7 @@ from gangsched.experiments.judging.metrics import METRICS, WEIGHTED_DELAY, in_co
 from gangsched.experiments.running.policies import VARIED, Options, parse_policy
 from gangsched.experiments.sweep_result import Sweep, setting_of
 from gangsched.gc_tuning import calm_collector
+from gangsched.manifests.reading.sources import has_manifests
 from gangsched.replay.results.causes.result import SHARE_KEYS
 from gangsched.replay.results.folder import write_csv
 from gangsched.replay.results.tables import Row
@@ -102,8 +103,12 @@ def _arguments(policies: Sequence[str], configs: Sequence[str], **rest: Any) -> 
 
 
 def _is_run_folder(name: str) -> bool:
-    """Any folder but a Parquet table. A user may keep Parquet files in a run folder too."""
-    return os.path.isdir(name) and (os.path.exists(os.path.join(name, "run.json")) or not is_parquet(name))
+    """Any folder but a trace, which is a Parquet table or manifests. A user may keep those in a run folder too."""
+    if not os.path.isdir(name):
+        return False
+    if any(os.path.exists(os.path.join(name, file)) for file in ("run.json", "summary.json")):
+        return True
+    return not (is_parquet(name) or has_manifests(name))
 
 
 def _print_csv(rows: Sequence[Row]) -> None:

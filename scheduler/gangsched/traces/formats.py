@@ -80,6 +80,9 @@ def open_trace(
         layout = LAYOUTS[known] if known else detect_layout(table.header)
         digest = partial(parquet.sha256, complaints.path)
         return TableTrace(table, layout, complaints, digest, columns=given, pod_per_gpu=pod_per_gpu)
+    if stream is None and known is None and os.path.isdir(complaints.path):
+        _refuse_table_options(given, pod_per_gpu)
+        return PlainManifests.of_folder(complaints, kinds)
     text = TraceText(complaints, stream)
     if known == "native" or (known is None and is_event_trace(text)):
         return _open_events(text, given, pod_per_gpu, kinds, objects)
@@ -99,7 +102,7 @@ def _open_objects(
         refuse_kwoks_recording(listed.content, text.complaints)
         if may_be_plain and (not is_listed or is_undated(listed)):
             _refuse_table_options(given, pod_per_gpu)
-            return PlainManifests(listed, kinds)
+            return PlainManifests.of_text(listed, kinds)
         source = _open_list(listed, known, given, pod_per_gpu, kinds)
         note_dropped(source.decoder.context.facts, sorted(listed.dropped))
         return source

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
-from collections.abc import Iterator
-from copy import deepcopy
+from collections.abc import Callable, Iterator, Sequence
 from io import BytesIO
 
 from gangsched.documents import yaml_lines
@@ -14,18 +14,17 @@ from gangsched.manifests import Decoder, read_files
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import class_kinds
 from gangsched.manifests.reading.lists import flattened, list_item
-from gangsched.manifests.reading.sources import Source, source_of
+from gangsched.manifests.reading.sources import Source, open_sources, shown, source_of, unread_folders
 from gangsched.manifests.reading.unchecked import dig, text_at
-from gangsched.manifests.reading.uncreated import expand_apart
 from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched.notes import as_warning
+from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import TraceEvent
 from gangsched.traces.lists.list_text import ListText
 from gangsched.traces.native.event_forms import as_json, first_keys
 from gangsched.traces.native.trace import NativeTrace
 from gangsched.traces.reading import TraceText
-from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import Pod
 
 _FIRST_KEYS = ("apiVersion", "kind", "metadata", "spec", "status", "data", "description", "globalDefault", "value")
 _DATE_OR_WATCH = re.compile(
@@ -53,20 +52,44 @@ def is_about_a_class(problem: InputError) -> bool:
 class PlainManifests(NativeTrace):
     """An event trace that adds each manifest at time 0. Jobs keep the order of the file. Raises InputError."""
 
-    def __init__(self, text: ListText, kinds: WorkloadKinds) -> None:
-        super().__init__(TraceText(text.complaints, BytesIO(b'{"gangsched_trace": 1}')), kinds)
+    def __init__(
+        self, complaints: Complaints, sources: Sequence[Source], sha256: Callable[[], str], kinds: WorkloadKinds
+    ) -> None:
+        super().__init__(TraceText(complaints, BytesIO(b'{"gangsched_trace": 1}')), kinds)
+        self._sha256, self._sources = sha256, sources
+        manifests = [
+            (line if source.name == complaints.name else 0, manifest)  # a folder has no lines
+            for source in sources
+            for line, manifest in _with_lines(source)
+        ]
+        if not any(_is_job(manifest, kinds) for _, manifest in manifests):
+            expected = "workloads or pods; give nodes to --nodes, queues to --queues and a configuration to --config"
+            others = listed(dict.fromkeys(filter(None, (printable(text_at(each, "kind")) for _, each in manifests))))
+            raise complaints.at(0, found(f"only objects of kind {others}" if others else "no manifest", expected))
+        manifests.sort(key=lambda each: _rank(each[1], kinds))
+        self._lines = ((line, as_json({"t": 0, "add": each}, complaints.place(line))) for line, each in manifests)
+
+    @classmethod
+    def of_text(cls, text: ListText, kinds: WorkloadKinds) -> PlainManifests:
         content = text.content
         if content.startswith("["):  # `jq -s` makes an array
             content = f'{{"apiVersion": "v1", "kind": "List", "items": {content}}}'
-        self._sha256, self._source = text.sha256, source_of(text.complaints.name, content)
-        manifests = sorted(_with_lines(self._source), key=lambda each: _rank(each[1], kinds))
-        if not any(_is_job(manifest, kinds) for _, manifest in manifests):
-            expected = "workloads or pods; give nodes to --nodes, queues to --queues and a configuration to --config"
-            others = listed(dict.fromkeys(printable(text_at(each, "kind")) for _, each in manifests))
-            what = f"only objects of kind {others}" if manifests else "no object"
-            raise text.complaints.at(0, found(what, expected))
-        events = ((line, {"t": 0, "add": self._with_timed_pods(each)}) for line, each in manifests)
-        self._lines = ((line, as_json(event, text.complaints.place(line))) for line, event in events)
+        return cls(text.complaints, [source_of(text.complaints.name, content)], text.sha256, kinds)
+
+    @classmethod
+    def of_folder(cls, complaints: Complaints, kinds: WorkloadKinds) -> PlainManifests:
+        """Read the files that ``gangsched run -f`` would. Jobs from a cluster are refused, as they have a history."""
+        sources = list(open_sources([complaints.path]))
+        for source in (each for each in sources if _DATE_OR_WATCH.search(each.text)):
+            if any(
+                _is_job(each, kinds) and dig(each, "metadata", "creationTimestamp") for _, each in _with_lines(source)
+            ):
+                fix = "plain manifests in a folder; to replay a cluster's history, give it as one file"
+                raise found("jobs from a cluster", fix, where=source.name)
+        for folder in unread_folders([complaints.path]):
+            complaints.tell(as_warning(f"{shown(folder)}: subfolders are not read; move its manifests one level up"))
+        texts = "\0".join(source.text for source in sources)
+        return cls(complaints, sources, hashlib.sha256(texts.encode()).hexdigest, kinds)
 
     def sha256(self) -> str:
         return self._sha256()
@@ -76,29 +99,6 @@ class PlainManifests(NativeTrace):
             self._check()
         return super().events()
 
-    def _with_timed_pods(self, manifest: Raw) -> Raw:
-        """Move a workload's duration to its pod template, if it has no group to take it and all its pods run at once.
-
-        An event trace can end such a workload by deleting it, but here it would run for ever.
-        """
-        own, template = dig(manifest, "metadata", "annotations"), dig(manifest, "spec", "template")
-        if not (text_at(own, DURATION) and dig(template, "spec", "containers") and self._is_groupless(manifest)):
-            return manifest
-        timed = deepcopy(dict(manifest))
-        of_pods = timed["spec"]["template"]["metadata"] = {**(dig(template, "metadata") or {})}
-        timed["metadata"]["annotations"] = {key: text for key, text in own.items() if key != DURATION}
-        of_pods["annotations"] = {DURATION: own[DURATION], **(of_pods.get("annotations") or {})}
-        return timed
-
-    def _is_groupless(self, manifest: Raw) -> bool:
-        """Whether the workload creates only pods without a group, and none later."""
-        try:
-            made = list(expand_apart(self.decoder.context, manifest, strict=False))
-        except InputError:  # its event reports the fault
-            return False
-        has_later_pods = (dig(manifest, "spec", "completions") or 0) > len(made)
-        return bool(made) and not has_later_pods and all(isinstance(each, Pod) and not each.group_name for each in made)
-
     def _check(self) -> None:
         """Refuse what ``gangsched run`` refuses. An event trace only warns of some faults, for its older files."""
         context = self.decoder.context
@@ -106,7 +106,7 @@ class PlainManifests(NativeTrace):
         decoder.heed_gates(context.gates)
         decoder.context.operator_gangs = context.operator_gangs
         try:
-            read_files([], first=[self._source], decoder=decoder)
+            read_files([], first=self._sources, decoder=decoder)
         except InputError as problem:
             if not is_about_a_class(problem):  # the file of --queues may have that class
                 raise

@@ -169,10 +169,11 @@ CASES = (
             " because it is read only on a PodGroup",
         ),
     ),
+    Case("a Job's duration is its pods'", job({DURATION: "5s"}, {})),
     Case("a group's duration is its job's", group({DURATION: "5s"}), ()),
     Case(
-        "a workload's stands in its template",
-        job({DURATION: "5s"}, {DURATION: "5s"}),
+        "a template's duration comes before its Job's",
+        job({DURATION: "9s"}, {DURATION: "5s"}),
         (f'Job/j: metadata.annotations["{DURATION}"]: the annotation has no effect, because it is read only on a Pod',),
     ),
     Case("an annotation where it is read is no matter", pod({DURATION: "5s", "example.com/duratio": "1"})),

@@ -10,6 +10,7 @@ import yaml
 from gangsched import GangschedError, compare, replay_trace
 from gangsched_framework.testing import make_node, make_pod
 from tests.pool_manifests import job
+from tests.scheduler.cli.command import gangsched_json
 from tests.scheduler.replay.traces import node
 
 HIGH = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
@@ -47,13 +48,54 @@ def test_a_program_may_give_manifests_or_objects():
     assert replay_trace([node("n1"), make_node("n2").obj(), make_pod("p").obj()]).bindings == {"default/p": "n1"}
 
 
+ROUTES = {
+    "manifests": lambda manifest: {"trace": [manifest]},
+    "event trace": lambda manifest: {"trace": [{"gangsched_trace": 1}, {"t": 0, "add": manifest}]},
+    "at": lambda manifest: {"trace": [{"gangsched_trace": 1}], "at": {0: manifest}},
+}
+
+
+@pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.parametrize(("completions", "end"), [(2, 60), (4, 0)])
-def test_a_job_without_a_group_passes_its_duration_to_pods_that_run_at_once(completions, end):
+def test_a_job_without_a_group_passes_its_duration_to_pods_that_run_at_once(completions, end, route):
     manifest, notes = job("a", pods=2, gpus=4), []
     manifest["metadata"]["annotations"] = {"gangsched.dev/duration": "1m"}
     manifest["spec"]["completions"] = completions
-    assert replay_trace([manifest], "1x8gpu", on_note=notes.append).summary["end_seconds"] == end
+    assert replay_trace(**ROUTES[route](manifest), nodes="1x8gpu", on_note=notes.append).summary["end_seconds"] == end
     assert any("has no effect" in note for note in notes) == (not end)
+
+
+@pytest.fixture
+def folder(tmp_path):
+    (tmp_path / "jobs/old").mkdir(parents=True)
+    for name, manifest in zip(("1.yaml", "2.json", "3.yml", "old/c.yaml"), [*JOBS, job("c")], strict=True):
+        (tmp_path / "jobs" / name).write_text(json.dumps(manifest) if "json" in name else yaml.safe_dump(manifest))
+    (tmp_path / "jobs/README.md").write_text("# Jobs")
+    return tmp_path / "jobs"
+
+
+def test_compare_takes_a_folder_for_a_trace(folder):
+    options = ["--nodes", "1x8gpu", "--policy", "fifo", "--policy", "sjf", "-j", "1"]
+    assert len(gangsched_json("compare", str(folder), *options)["runs"]) == 2
+
+
+def test_a_folder_is_read_in_the_order_of_its_names(folder):
+    notes = []
+    assert waits(replay_trace(folder, "1x8gpu", policy="fifo", on_note=notes.append)) == {"b": 0, "a": 100}
+    assert any("old: subfolders are not read" in note for note in notes)
+
+
+@pytest.mark.parametrize(
+    ("change", "error"),
+    [
+        ({"spec": {"parallelism": "x"}}, r"1.yaml:\d+: Job/b: spec.parallelism"),
+        ({"metadata": {"name": "b", "uid": "u", "creationTimestamp": "2026-01-01T00:00:00Z"}}, "1.yaml: .*history"),
+    ],
+)
+def test_a_fault_in_a_folder_names_its_file(folder, change, error):
+    (folder / "1.yaml").write_text(yaml.safe_dump(JOBS[0] | change))
+    with pytest.raises(GangschedError, match=error):
+        replay_trace(folder, "1x8gpu")
 
 
 def test_the_run_folder_has_the_hash_of_the_file(tmp_path):

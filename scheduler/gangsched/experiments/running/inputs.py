@@ -267,8 +267,8 @@ class Packer:
 
 def _members(path: str, option: str) -> list[str]:
     """The files that a run reads for ``path``."""
-    if option == "trace":
-        return parts_in(path) or [path]
+    if option == "trace" and (parts := parts_in(path)):
+        return parts
     return files_in(path) if os.path.isdir(path) else [path]
 
 

@@ -109,7 +109,7 @@ def warn_of_duration_label(context: Context, *path: Step) -> None:
 def warn_of_unread_on_workload(
     context: Context, kind: str, annotations: Mapping[str, str], made: Sequence[ClusterObject]
 ) -> None:
-    """Like ``warn_of_unread``, for a workload that has ``made`` these objects. It hands its duration to its groups."""
+    """Like ``warn_of_unread``, for a workload that has ``made`` these objects. They may have got its duration."""
     if DURATION in annotations:
         is_handed_on = any(isinstance(obj, Group) and DURATION in obj.annotations for obj in made)
         joined = "" if is_handed_on else _joined_group(made)
@@ -118,7 +118,8 @@ def warn_of_unread_on_workload(
             fix = "set it on the root of its tree, on that group if it has no parent, or on the pods"
             text = f"{where}: the annotation has no effect, because the pods join PodGroup/{joined}; {fix}"
             context.warn_once(f"annotation {DURATION} beside a group", text)
-        if is_handed_on or joined:
+        of_pods = (obj.annotations.get(DURATION) for obj in made if isinstance(obj, Pod))
+        if is_handed_on or joined or annotations[DURATION] in of_pods:
             annotations = {key: text for key, text in annotations.items() if key != DURATION}
     warn_of_unread(context, kind, annotations)
 

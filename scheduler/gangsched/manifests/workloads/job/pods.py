@@ -10,6 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import filterfalse, islice
 from typing import Any
 
+from attrs import evolve
+
 from gangsched.documents.errors import Step, describe, found, missing, not_one_of
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig
@@ -18,6 +20,7 @@ from gangsched.manifests.workloads.group_template import with_template_group
 from gangsched.manifests.workloads.idle_fields import warn_of_job_fields
 from gangsched.manifests.workloads.scheduling import check_minimum, with_pod_group
 from gangsched.manifests.workloads.workload import Member, Owner, Workload
+from gangsched_framework.durations import DURATION
 from gangsched_framework.objects import ClusterObject, Pod
 
 API_VERSION = "batch/v1"
@@ -30,7 +33,17 @@ def expand_job(workload: Workload) -> list[ClusterObject]:
     _keep_default_completions(workload)
     spec, meta = workload.spec, workload.meta
     pods = job_pods(workload, spec, meta.name, ("spec",))
-    return with_job_group(workload, pods, spec, meta.name, meta.annotations, ("spec",))
+    objects = with_job_group(workload, pods, spec, meta.name, meta.annotations, ("spec",))
+    if DURATION in meta.annotations and not workload.jobs_with_later_pods:
+        return [_with_duration(obj, meta.annotations[DURATION]) for obj in objects]
+    return objects
+
+
+def _with_duration(obj: ClusterObject, duration: str) -> ClusterObject:
+    """Give a Job's duration to a pod that has no group to take it. A pod's own duration comes first."""
+    if isinstance(obj, Pod) and not obj.group_name:
+        return evolve(obj, annotations={DURATION: duration, **obj.annotations})
+    return obj
 
 
 def _keep_default_completions(workload: Workload) -> None:
