@@ -435,6 +435,7 @@ def test_what_only_resembles_an_environment_stays():
         "numEnvs": 8,
         "labels": {"env": "prod"},
         "nodeSelector": {"environment": "prod"},
+        "nodeSelectors": {"env": "prod", "environment": "prod"},
         "envSelector": {"matchLabels": {"env": "prod"}},
         "placement": {"example.com/env": "prod"},
     }
@@ -445,3 +446,17 @@ def test_a_role_that_is_named_like_an_environment_keeps_its_pods():
     role = {"replicas": 2, "envs": {"CUSTOMER": SECRET}, "template": template()}
     kept = written(own_kind(spec={"envRunners": role}))["spec"]["envRunners"]
     assert (list(kept), len(kept["template"]["spec"]["containers"])) == (["replicas", "template"], 1)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        {"template": template(), "variables": {"CUSTOMER": SECRET}},
+        {"containers": [{"name": "main"}], "global": [{"name": "CUSTOMER", "value": SECRET}]},
+        [{"name": "CUSTOMER", "value": SECRET}, {"template": template()}],
+    ],
+)
+def test_variables_beside_a_pod_template_are_dropped(value):
+    for kept in (redacted(own_kind(spec={"env": deepcopy(value)})), written(own_kind(spec={"env": deepcopy(value)}))):
+        assert "CUSTOMER" not in json.dumps(kept)
+        assert "containers" in json.dumps(kept)

@@ -127,7 +127,9 @@ _ENVIRONMENT = frozenset({"env", "envs", "environment", "envvars"})
 _SPARK_SIZE = re.compile(
     r"\.(cores|memory\w*|instances|\w+Executors|enabled|amount|vendor|size)$|\.(selector|scheduler)\."
 )
-_USER_KEYS = re.compile("(labels|selector|annotations|metadata|parameters)$", re.IGNORECASE)
+LABELS = re.compile("(labels|selectors?)$|^(matchExpressions|tolerations|taints)$", re.IGNORECASE)
+"""The names of the fields that hold labels or select by them."""
+_USER_KEYS = re.compile("(labels|selectors?|annotations|metadata|parameters)$", re.IGNORECASE)
 """Maps whose keys the user chooses. They are left as they are, since ``env`` is a common label."""
 
 
@@ -156,11 +158,26 @@ def holds_environment(name: str, value: Any) -> bool:
     What decides a job's size or place stays: a count such as ``numEnvs``, a role such as ``envRunners`` with its pod
     template, labels and selectors, and a label or resource with a prefix, such as ``example.com/env``.
     """
-    words = [word.lower() for word in _WORD.findall(name)]
-    if _ENVIRONMENT.isdisjoint(words) or words[-1] in ("labels", "selector"):
-        return False
     is_prefixed_key = "/" in name and isinstance(value, str)
-    return not (isinstance(value, int | float) or is_prefixed_key or has_pods(value))
+    return _names_environment(name) and not (isinstance(value, int | float) or is_prefixed_key or has_pods(value))
+
+
+def _names_environment(name: str) -> bool:
+    return any(word.lower() in _ENVIRONMENT for word in _WORD.findall(name)) and not LABELS.search(name)
+
+
+def _only_roles(value: Any) -> Any:
+    """Return the value without the maps and lists beside its pod templates, such as ``environment.variables``."""
+    if isinstance(value, list):
+        return [_only_roles(each) for each in value if has_pods(each)]
+    of_pod = known_fields("PodSpec") if is_pod_spec(value) else ()
+    kept = {}
+    for name, each in value.items():
+        if not isinstance(each, dict | list) or name in of_pod or name == "metadata" or LABELS.search(name):
+            kept[name] = each
+        elif has_pods(each):
+            kept[name] = _only_roles(each)
+    return kept
 
 
 def _redact_users_spec(value: object) -> None:
@@ -175,6 +192,9 @@ def _redact_users_spec(value: object) -> None:
         for name, each in list(value.items()):
             if name in COMMANDS or holds_environment(name, each):
                 del value[name]
+            elif _names_environment(name) and has_pods(each):
+                value[name] = _only_roles(each)
+                _redact_users_spec(value[name])
             elif name == "sparkConf" and isinstance(each, dict):
                 value[name] = {key: text for key, text in each.items() if _SPARK_SIZE.search(key)}
             elif not _USER_KEYS.search(name):

@@ -13,6 +13,7 @@ from typing import Any
 from gangsched.live.client.api import Manifest
 from gangsched.live.client.redact import (
     COMMANDS,
+    LABELS,
     has_pods,
     holds_environment,
     is_built_in,
@@ -42,7 +43,6 @@ _ONLY_NAMES_AND_NUMBERS = frozenset(
 )
 """The fields of built-in kinds that are kept whole. A key in them may be the user's, such as a label ``message``."""
 
-_LABELS = re.compile("(labels|selector)$|^(matchExpressions|tolerations|taints)$", re.IGNORECASE)
 _NAMES = re.compile("^(name|namespace|uid|image)$|(Name|Image)$")
 _OBJECT_NAME = re.compile("[a-z0-9.-]*")
 _RUNS_OR_PRINTS = re.compile(r"(^(cmd|script|logs?|stdout|stderr|headers)|Args|Command|Script|Probe|Headers)$")
@@ -157,7 +157,7 @@ class FileFilter:
         return kept
 
     def _users_value(self, value: Any, field: str) -> Any:
-        if _LABELS.search(field):
+        if LABELS.search(field):
             return value
         if isinstance(value, list):
             return [self._users_value(each, field) for each in value]
@@ -204,7 +204,7 @@ def _is_always_kept(name: str, value: Any) -> bool:
     Such a field is null, a boolean, a resource quantity or a set of labels, or it contains a pod spec.
     """
     is_resource = "/" in name and is_number(value)
-    return bool(isinstance(value, bool | None) or is_resource or _LABELS.search(name) or has_pods(value))
+    return bool(isinstance(value, bool | None) or is_resource or LABELS.search(name) or has_pods(value))
 
 
 def _is_labelled_as_secret(name: str, value: Any, holder: Manifest) -> bool:
