@@ -115,6 +115,7 @@ class ReplayQueues:
         self._source, self._engine, self._tell = source, engine, tell
         self._in_kueue, self._is_given = engine.config.queues_in_kueue, has_queues(options)
         self._cluster_ran_kueue = False
+        self._deleted_queues: set[str] = set()
         self._removed = tuple(options.removed_objects)
         self._is_plain_table = isinstance(source, TableTrace) and not isinstance(source, WorkloadList)
         self._given = self._read(options.queues) if self._is_given else _Given()
@@ -274,7 +275,14 @@ class ReplayQueues:
         if self._in_kueue and self._source.header.recorded:  # a history is read whole anyway
             every = list(events)
             self._cluster_ran_kueue, events = any(map(_names_a_local_queue, every)), iter(every)
-        return filter(self._keeps, events) if self._is_given else events
+        if self._is_given:
+            events = filter(self._keeps, events)
+        return map(self._note_deleted_queue, events) if self._engine.shares_fairly else events
+
+    def _note_deleted_queue(self, event: TraceEvent) -> TraceEvent:
+        if event.verb == "delete" and event.identity.kind == Queue.__name__:
+            self._deleted_queues.add(event.identity.name)
+        return event
 
     def _keeps(self, event: TraceEvent) -> bool:
         kind, _, name = event.identity
@@ -341,10 +349,11 @@ class ReplayQueues:
             return
         # A table's replay adds a Queue for each name that its jobs use.
         is_table = isinstance(self._source, TableTrace)
-        defined = self._given.volcano if is_table else self._engine.core.world.queues
-        own = sorted(defined.keys() - {ROOT_QUEUE, DEFAULT_QUEUE})
-        if own and not any(job.own_queue in defined for job in records.jobs):
-            used = listed(map(printable, dict.fromkeys(job.queue for job in records.jobs)))
+        defined = {*self._given.volcano} if is_table else {*self._engine.core.world.queues, *self._deleted_queues}
+        own = sorted(defined - {ROOT_QUEUE, DEFAULT_QUEUE})
+        if own and not any(job.own_queue in defined and not job.is_in_local_queue for job in records.jobs):
+            of_jobs = (DEFAULT_QUEUE if job.is_in_local_queue else job.queue for job in records.jobs)
+            used = listed(map(printable, dict.fromkeys(of_jobs)))
             fix = (
                 "name the jobs' column with --columns queue=NAME"
                 if self._is_plain_table

@@ -42,6 +42,22 @@ def test_queues_of_a_trace_that_no_job_is_in(tmp_path, queues, annotations, poli
     assert len(said(replayed(tmp_path, events, policy=policy), UNUSED)) == warns
 
 
+@pytest.mark.parametrize(("annotations", "warns"), [({QUEUE: "a"}, False), ({}, True)])
+@pytest.mark.parametrize("queues", ["a", "ab"])
+def test_a_queue_that_the_trace_deletes_later_counts_as_defined(tmp_path, queues, annotations, warns):
+    job = marked(pod("p", duration="5s"), annotations=annotations)
+    events = [*at_start(*(volcano_queue(name) for name in queues), job), delete(50, "Queue", "a")]
+    assert len(said(replayed(tmp_path, events, policy="drf"), UNUSED)) == warns
+
+
+@pytest.mark.parametrize(("annotations", "warns"), [({}, True), ({QUEUE: "a"}, False)])
+def test_a_local_queue_is_not_the_queue_of_the_same_name(tmp_path, annotations, warns):
+    job = marked(pod("p", duration="5s"), labels={"kueue.x-k8s.io/queue-name": "a"}, annotations=annotations)
+    replay = replayed(tmp_path, at_start(job), {"recorded": True}, queues=[volcano_queue("a")], policy="drf")
+    assert [job["queue"] for job in replay.jobs] == ["a"]
+    assert len(said(replay, "the jobs are in default")) == len(said(replay, UNUSED)) == warns
+
+
 @pytest.mark.parametrize("full_engine", [False, True])
 @pytest.mark.parametrize(("cells", "warns"), [({}, True), ({"queue": "A"}, True), ({"queue": "a"}, False)])
 def test_given_queues_that_no_job_of_a_table_is_in(full_engine, cells, warns):
