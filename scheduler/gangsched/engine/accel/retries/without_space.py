@@ -2,6 +2,10 @@
 
 Nobody learns at which pod such a retry would fail, so the tree keeps the messages of its last real attempt. This is
 therefore off until a caller says that it reads no messages for now (``Retries.skip_without_space``).
+
+It stays off with queue quotas, with node sampling, and with a user's own controller, PreEnqueue, Filter or plugin for
+groups. It also leaves out a tree that partly runs, or that has host ports, pod affinity, spread rules, volume or device
+claims, or Coscheduling's ``minResources``.
 """
 
 from __future__ import annotations
