@@ -65,6 +65,14 @@ def test_a_job_without_a_group_passes_its_duration_to_pods_that_run_at_once(comp
     assert any("has no effect" in note for note in notes) == (not end)
 
 
+@pytest.mark.parametrize("route", ROUTES)
+def test_a_jobs_bad_duration_is_a_warning_so_that_older_traces_still_open(route):
+    manifest, notes = job("a"), []
+    manifest["metadata"]["annotations"] = {"gangsched.dev/duration": "soon"}
+    replay_trace(**ROUTES[route](manifest), nodes="1x8gpu", on_note=notes.append)
+    assert ['is ignored: found text "soon"' in note for note in notes if "Job/a" in note] == [True]
+
+
 @pytest.fixture
 def folder(tmp_path):
     (tmp_path / "jobs/old").mkdir(parents=True)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from gangsched.documents.errors import describe
 from gangsched.manifests.reading.context import Context
+from gangsched.manifests.reading.own_annotations import fault_of_duration
 from gangsched.manifests.workloads.keys import workload_key
-from gangsched_framework.durations import DURATION, TIME_LIMIT, parse_duration
+from gangsched_framework.durations import DURATION, TIME_LIMIT
 from gangsched_framework.job_columns import ROW
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.state.hierarchy import Forest
@@ -14,17 +14,9 @@ from gangsched_framework.state.hierarchy import Forest
 def warn_of_unread_durations(context: Context, obj: Pod | Group) -> None:
     """Warn if a pod or group has a duration or a time limit that is not valid."""
     for key in (DURATION, TIME_LIMIT):
-        if (text := obj.annotations.get(key)) is None:
-            continue
-        try:
-            parse_duration(text)
-        except ValueError as reason:
+        if (text := obj.annotations.get(key)) is not None and (fault := fault_of_duration(key, text)):
             _name(context, obj)
-            context.warn_once(
-                f"annotation {key} {text}",
-                f"the annotation {key} is ignored: found {describe(text)}, "
-                f"but expected a duration such as 48h or 300s ({reason})",
-            )
+            context.warn_once(f"annotation {key} {text}", fault)
 
 
 def warn_of_duration_below_root(context: Context, forest: Forest, group: Group) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from gangsched.documents.errors import Step, closest, printable
+from gangsched.documents.errors import Step, closest, describe, printable
 from gangsched.manifests.reading.context import Context
 from gangsched_framework.durations import DURATION as DURATION
 from gangsched_framework.durations import TIME_LEFT, TIME_LIMIT, parse_duration
@@ -99,6 +99,18 @@ def warn_of_unread(context: Context, kind: str, annotations: Mapping[str, object
         context.warn_once(f"annotation {kind} {key}", f"{where}: the annotation has no effect{why}")
 
 
+def fault_of_duration(key: str, text: str) -> str:
+    """Return the warning for an annotation whose text is no duration, or '' if it is one."""
+    try:
+        parse_duration(text)
+    except ValueError as reason:
+        return (
+            f"the annotation {key} is ignored: found {describe(text)}, "
+            f"but expected a duration such as 48h or 300s ({reason})"
+        )
+    return ""
+
+
 def warn_of_duration_label(context: Context, *path: Step) -> None:
     """Warn that the metadata at ``path`` has the duration among its labels."""
     where = path_text((*path, "metadata", "labels", DURATION))
@@ -118,8 +130,11 @@ def warn_of_unread_on_workload(
             fix = "set it on the root of its tree, on that group if it has no parent, or on the pods"
             text = f"{where}: the annotation has no effect, because the pods join PodGroup/{joined}; {fix}"
             context.warn_once(f"annotation {DURATION} beside a group", text)
+        fault = "" if is_handed_on or joined else fault_of_duration(DURATION, annotations[DURATION])
+        if fault:
+            context.warn_once(f"annotation {DURATION} {annotations[DURATION]}", fault)
         of_pods = (obj.annotations.get(DURATION) for obj in made if isinstance(obj, Pod))
-        if is_handed_on or joined or annotations[DURATION] in of_pods:
+        if is_handed_on or joined or fault or annotations[DURATION] in of_pods:
             annotations = {key: text for key, text in annotations.items() if key != DURATION}
     warn_of_unread(context, kind, annotations)
 

@@ -14,6 +14,7 @@ from attrs import evolve
 
 from gangsched.documents.errors import Step, describe, found, missing, not_one_of
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.own_annotations import fault_of_duration
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.gangs import with_min_member
 from gangsched.manifests.workloads.group_template import with_template_group
@@ -34,9 +35,10 @@ def expand_job(workload: Workload) -> list[ClusterObject]:
     spec, meta = workload.spec, workload.meta
     pods = job_pods(workload, spec, meta.name, ("spec",))
     objects = with_job_group(workload, pods, spec, meta.name, meta.annotations, ("spec",))
-    if DURATION in meta.annotations and not workload.jobs_with_later_pods:
-        return [_with_duration(obj, meta.annotations[DURATION]) for obj in objects]
-    return objects
+    duration = meta.annotations.get(DURATION)
+    if duration is None or workload.jobs_with_later_pods or fault_of_duration(DURATION, duration):
+        return objects
+    return [_with_duration(obj, duration) for obj in objects]
 
 
 def _with_duration(obj: ClusterObject, duration: str) -> ClusterObject:
