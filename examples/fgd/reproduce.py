@@ -2,6 +2,12 @@
 
 python examples/fgd/reproduce.py openb_node_list_gpu_node.csv openb_pod_list_default.csv
 
+Get the two tables from the authors' simulator, github.com/hkust-adsl/kubernetes-scheduler-simulator, which also has
+the published figures.
+
+The cluster has 1,213 nodes and 6,212 GPUs. The 8,152 pods are shuffled, then extended by random draws to 130 % of GPU
+capacity. Each pod is tried once, and none leaves. The result is the GPU capacity that is allocated at the end.
+
 Python and Go draw different random numbers, so single seeds differ from the authors'.
 """
 

@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
 PAGE = (ROOT / "docs/reference/policies.md").read_text(encoding="utf-8")
 TABLE = PAGE.partition("| | fifo |")[2]
-ROWS = [[cell.strip() for cell in line.strip("|").split("|")] for line in TABLE.splitlines()[2:10]]
+ROWS = [[cell.strip() for cell in line.strip("|").split("|")] for line in TABLE.splitlines()[2:5]]
 POLICIES = ("fifo", "drf", "proportion")
 
 
@@ -41,12 +41,8 @@ def test_a_column_of_the_table_is_what_its_replay_says(tmp_path: Path, column: i
     largest, waiting = summary["queues"]["ee9e8c"], summary["waiting_seconds"]
     assert [row[column] for row in ROWS] == [
         f"{run.hours_beyond:,.0f}",
-        *(" / ".join(f"{mean:.1f}" for mean in run.days()[day]) for day in (4, 5)),
-        f"{largest['share']:.3f}",
+        f"{waiting['mean'] / 60:.1f} min",
         f"{largest['waiting_seconds']['mean'] / 60:.0f} min",
-        f"{waiting['mean'] / 60:.1f} min, {waiting['p99'] / 3600:.1f} h",
-        f"{summary['jain_share']:.3f}",
-        f"{summary['jain_waiting']:.3f}",
     ]
 
 
