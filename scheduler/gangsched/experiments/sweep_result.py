@@ -251,9 +251,8 @@ class Sweep(ShownAsText):
         on_trace = (each.on_trace.whole.metrics for each in self._choice.candidates if each.on_trace is not None)
         return headline_of([*self.runs, *on_trace])
 
-    def _means(self) -> Cells:
-        axes = self._axes
-        cells = {(setting_of(row), row["metric"]): row for row in self.table}
+    def _titles(self) -> dict[str, str]:
+        """Return the metrics that the table of means shows for all jobs, with the titles of their columns."""
         used = {row["metric"] for row in self.table if row["mean"]}
         if used.isdisjoint(("gpu_held", "gpu_lost")):
             used.discard("goodput")  # without waste, goodput repeats the utilisation
@@ -264,7 +263,11 @@ class Sweep(ShownAsText):
             titles[WEIGHTED_DELAY] = f"GPU-weighted {time.key}".upper()
         titles |= _OTHER_COLUMNS
         shown_anyway = {name for name in titles if METRICS[name].unit not in only_if_used} - {LOST_WORK}
-        headlines = {name: title for name, title in titles.items() if name in used | shown_anyway}
+        return {name: title for name, title in titles.items() if name in used | shown_anyway}
+
+    def _means(self) -> Cells:
+        axes, headlines = self._axes, self._titles()
+        cells = {(setting_of(row), row["metric"]): row for row in self.table}
         of_prices: Columns = {}
         for prices in self._priced[:_MOST_PRICES]:
             named = [each for each in prices.named(1) if each.value is not None or each.metric not in headlines]
