@@ -41,7 +41,7 @@ OTHER_KEYS = {
     """,
     "annotations that are only written or removed": """
         kubectl.kubernetes.io/last-applied-configuration pv.kubernetes.io/bound-by-controller
-        volcano.sh/{queue-name,task-index,template-uid} gangsched.dev/{clique-minimum,made-up,wanted-queue}
+        volcano.sh/{queue-name,task-index,template-uid} gangsched.dev/{clique-minimum,last-pods,made-up,wanted-queue}
     """,
     "beginnings of keys that only cause a warning": """
         armadaproject.io/gang volcano.sh/{cooldown-time,gpu,network-topology,revocable-zone,task-topology,vgpu}

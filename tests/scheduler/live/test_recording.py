@@ -163,7 +163,7 @@ def test_the_next_pod_of_a_job_arrives_when_the_replay_ends_the_one_before(two_c
 
 def test_volcano_groups_the_pods_of_a_batch_job(two_completions):
     (group,) = replay_trace(two_completions, policy="volcano").jobs
-    assert [group[key] for key in ("name", "pods", "minimum", "recorded_wait", "finished")] == ["j", 2, 1, 49, 16]
+    assert [group[key] for key in ("name", "pods", "minimum", "recorded_wait", "finished")] == ["j", 1, 1, 49, 16]
     comparison = compare(two_completions, policies=["kube", "volcano"])
     assert not comparison.warnings
     assert "volcano: The replay's mean wait is 0s, 100 % below the recorded 49s." in comparison.text(wide=True)
