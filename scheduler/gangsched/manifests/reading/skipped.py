@@ -52,11 +52,12 @@ def skip(context: Context, manifest: Raw, why: str = "is not read") -> None:
 
 def _warn_of_scaling(context: Context, kind: str, api: str) -> None:
     """Warn that an object through which a cluster scales a workload has no effect."""
-    advice = next((each.scaling_advice for each in context.kinds if kind in each.scaled_through), "")
+    where = next((f"its {each.kind}" for each in context.kinds if kind in each.scaled_through), "")
     if kind == "Scale" and api.startswith("autoscaling/"):
-        advice = "the replicas in the manifest of the workload itself"
-    if advice and not context.from_server:
-        context.warn_once(f"kind {api} {kind}", f"scaling through a {kind} is not followed; update {advice} instead")
+        where = "the workload itself"
+    if where and not context.from_server:
+        text = f"scaling through a {kind} is not followed; update the replicas in {where} instead"
+        context.warn_once(f"kind {api} {kind}", text)
 
 
 def _holds_pod_template(manifest: Raw) -> bool:

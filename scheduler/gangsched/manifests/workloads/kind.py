@@ -126,8 +126,6 @@ class WorkloadKind(KindPlugin):
     """Whether dumps lack its groups and its ``child_kind``, so that the reader passes its pods to ``regrouped``."""
     scaled_through: tuple[str, ...] = ()
     """The kinds of the other objects through which a cluster scales it. They are not read."""
-    scaling_advice: str = ""
-    """What the user can update instead of an object of ``scaled_through``."""
 
     # `Workload`, `Context` and `Metadata` depend on the kinds, so only a subclass can name those types.
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import groupby
+from operator import attrgetter
 
 from gangsched.manifests.workloads.registry import WorkloadKinds
-from gangsched.traces.events import Identity, TraceEvent
-from gangsched_framework.errors import GangschedError
+from gangsched.traces.events import TraceEvent
 
 
 def with_referenced_first(events: Iterator[TraceEvent], kinds: WorkloadKinds) -> Iterator[TraceEvent]:
@@ -14,27 +15,14 @@ def with_referenced_first(events: Iterator[TraceEvent], kinds: WorkloadKinds) ->
 
     Only such a workload makes this read ahead, and only to the end of its instant.
     """
-    waiting: list[TraceEvent] = []
-    deleted: set[Identity] = set()
-    try:
-        for event in events:
-            if waiting and event.time > waiting[0].time:
-                yield from waiting
-                waiting, deleted = [], set()
-            if waiting:
-                goes_first = event.verb != "delete" and event.identity not in deleted and _is_referenced(event, kinds)
-            else:
-                goes_first = event.manifest is None or not kinds.of_manifest(event.manifest.content).referenced_kinds
-            if goes_first:
+    for _, instant in groupby(events, key=attrgetter("time")):
+        for event in instant:
+            if event.manifest is None or not kinds.of_manifest(event.manifest.content).referenced_kinds:
                 yield event
-            else:
-                waiting.append(event)
-                if event.verb == "delete":
-                    deleted.add(event.identity)
-    except GangschedError:
-        yield from waiting  # an earlier line may have a fault too
-        raise
-    yield from waiting
+                continue
+            rest = [event, *instant]  # noqa: B031 - it takes what the loop has not read yet
+            deleted = {each.identity for each in rest if each.verb == "delete"}
+            yield from sorted(rest, key=lambda each: each.identity in deleted or not _is_referenced(each, kinds))
 
 
 def _is_referenced(event: TraceEvent, kinds: WorkloadKinds) -> bool:

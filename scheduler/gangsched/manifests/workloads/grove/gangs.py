@@ -17,7 +17,7 @@ from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang
 from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG, GROUP_INDEX, PART_OF, SCALING_GROUP, SET_INDEX
 from gangsched.manifests.workloads.grove.model import Clique, CliqueSet, Constraint
-from gangsched.manifests.workloads.grove.priority import class_under_kai, with_class
+from gangsched.manifests.workloads.grove.priority import class_under_kai
 from gangsched.manifests.workloads.grove.topology import topology_keys
 from gangsched.manifests.workloads.idle_fields import ROLLOUT_AT_ONCE
 from gangsched.manifests.workloads.trees import Tree, as_tree
@@ -62,13 +62,19 @@ def _as_trees(
     workload: Workload, clique_set: CliqueSet, gangs: Sequence[Tree], *, is_for_kai: bool
 ) -> list[ClusterObject]:
     """Return the groups and pods of the gangs, with the set's priority. Each root names the set's queue."""
-    objects, queue = [], _queue_marks(workload, clique_set)
-    of_kai = class_under_kai(workload.context, clique_set.priority_class) if is_for_kai else None
+    name, queue = clique_set.priority_class, _queue_marks(workload, clique_set)
+    of_kai = class_under_kai(workload.context, name) if is_for_kai else None
+    objects = []
     for gang in gangs:
-        tree = as_tree(workload, gang, "" if of_kai else clique_set.priority_class, clique_set.priority_path)
-        root, *rest = with_class(tree, of_kai) if of_kai else tree
+        root, *rest = as_tree(workload, gang, "" if of_kai else name, clique_set.priority_path)
         objects += [evolve(root, annotations={**root.annotations, **queue}) if isinstance(root, Group) else root, *rest]
-    return objects
+    if of_kai is None:
+        return objects
+    return [
+        evolve(obj, priority=of_kai.value, priority_class_name=of_kai.name, preemption_policy=of_kai.preemption_policy)
+        for obj in objects
+        if isinstance(obj, Pod | Group)
+    ]
 
 
 def _check_size(workload: Workload, clique_set: CliqueSet) -> None:

@@ -82,7 +82,6 @@ class PodCliqueSet(_OnGrove):
     read_annotations = (VOLCANO_QUEUE, KAI_QUEUE)
     child_kind, regroups_dump = "PodClique", True
     scaled_through = ("PodCliqueScalingGroup", "PodClique")
-    scaling_advice = f"the replicas of that scaling group or clique in its {SET}"
 
     def parent_name(self, obj: Pod | Group, child: str) -> str:
         return obj.labels.get(PART_OF, "")
@@ -113,7 +112,6 @@ class DynamoGraphDeployment(_OnGrove):
     read_annotations = OF_GRAPH
     takes_unknown_fields = True
     scaled_through = ("DynamoGraphDeploymentScalingAdapter",)
-    scaling_advice = "the replicas of that component in its DynamoGraphDeployment"
 
     def clique_set(self, manifest: Raw) -> CliqueSet:
         from gangsched.manifests.workloads.grove.dynamo import read_graph

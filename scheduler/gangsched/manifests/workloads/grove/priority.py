@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
-from attrs import evolve
-
 from gangsched.documents.errors import printable
 from gangsched.manifests.reading.context import Context
-from gangsched_framework.objects import ClusterObject, Group, Pod, PriorityClass
+from gangsched_framework.objects import PriorityClass
 
 _DEFAULT = PriorityClass("", 50)
 _INSTALLED = {"train": 50, "build-preemptible": 75, "build": 100, "inference": 125}
@@ -30,15 +26,3 @@ def class_under_kai(context: Context, name: str) -> PriorityClass:
         "evictions may differ; add the output of: kubectl get priorityclasses -o yaml",
     )
     return assumed
-
-
-def with_class(objects: Sequence[ClusterObject], known: PriorityClass) -> list[ClusterObject]:
-    """Return the groups and pods of a tree with the priority of this class."""
-    changed: list[ClusterObject] = []
-    for obj in objects:
-        if isinstance(obj, Pod):
-            obj = evolve(obj, preemption_policy=known.preemption_policy)
-        if isinstance(obj, Pod | Group):
-            obj = evolve(obj, priority=known.value, priority_class_name=known.name)
-        changed.append(obj)
-    return changed
