@@ -55,7 +55,7 @@ class AssumedClaims(Controller):
             if self._admission.held and obj.spec.has_claims and obj.key in self._admission.held:
                 self._provide_for([obj])
         elif isinstance(obj, StorageClass | PersistentVolume | Node | Pool):
-            is_made_up = isinstance(obj, Node | Pool) and are_made_up([obj.template if isinstance(obj, Pool) else obj])
+            is_made_up = are_made_up([obj.template if isinstance(obj, Pool) else obj])
             if is_made_up and len(self._world.nodes) <= 1:  # pods may have come before the first node
                 self._provide_for(self._pods())
             elif not is_made_up and self._context.facts.get(_VOLUMES):

@@ -61,6 +61,16 @@ def test_a_claim_that_needs_an_existing_volume_still_blocks(objects):
     assert not ran(*SHAPE, USER, *objects).bindings
 
 
+def test_a_missing_volume_that_a_claim_names_is_warned_of():
+    engine = ran(*SHAPE, USER, claim(storageClassName="fast", volumeName="disk"))
+    assert (engine.bindings, warned(engine, 'persistentvolume "disk" not found')) == ({}, True)
+
+
+def test_a_remedy_adds_nodes_that_provide_the_volume_too():
+    remedies = loaded(SHAPE[0], SET).why("pcs/s").remedies
+    assert [each.count for each in remedies if each.kind == "add-nodes"] == [1]
+
+
 @pytest.mark.parametrize("copy", COPIES)
 def test_a_copy_goes_on_assuming(copy, tmp_path):
     engine = copy(loaded(*SHAPE), tmp_path)
@@ -122,6 +132,12 @@ def test_a_compute_domain_provides_only_its_own_template(cluster):
     assert (len(engine.bindings), len(engine.warnings), warned(engine, "ComputeDomain", "channel")) == (1, 1, True)
     engine = ran(*cluster, linked("gpus"), DOMAIN)
     assert (engine.bindings, warned(engine, '"gpus" not found')) == ({}, True)
+
+
+def test_why_names_each_template_that_is_missing():
+    claims = [{"name": name, "resourceClaimTemplateName": name} for name in ("channel", "gpus", "nics")]
+    engine = loaded(*SHAPE, DOMAIN, clique_set(clique("w", 2, resourceClaims=claims)))
+    assert "the input lacks the ResourceClaimTemplate gpus, nics." in engine.why("pcs/s").text(width=1000)
 
 
 def test_the_real_template_outranks_its_compute_domain():

@@ -72,6 +72,32 @@ def test_the_stand_in_evicts_what_kai_does(old, new, new_queue, reason):
 def test_the_default_priority_evicts_no_pod_of_another_workload(class_name, is_evicted):
     engine = ran(*nodes(2), *CLASSES, pod("plain", 8, nodeName="a0"), service("new", class_name))
     assert bool(engine.evicted) == is_evicted
+    assert ("KAI evicts only its own" in str(engine.why("pcs/new").not_modelled)) == is_evicted
+
+
+def test_an_eviction_among_sets_needs_no_caveat_on_other_schedulers():
+    engine = ran(*nodes(2), *CLASSES, service("old"))
+    engine.apply(service("new", "p99"))
+    engine.run()
+    assert (bool(engine.evicted), warned(engine, "another scheduler")) == (True, False)
+
+
+@pytest.mark.parametrize(("class_name", "is_said"), [("p40", True), ("", False), ("p51", False)])
+def test_a_pod_that_waits_behind_the_priority_of_a_set_is_told_so(class_name, is_said, tmp_path):
+    cluster, plain = [*nodes(2), *CLASSES, service("s")], pod("plain", 8, priorityClassName=class_name)
+    engine = ran(*cluster)
+    assert ("usually 0" in engine.whatif(add=plain).text(width=1000)) == is_said
+    engine.apply(plain)
+    assert ("usually 0" in str(engine.why("pod/plain").not_modelled)) == is_said
+    assert ("usually 0" in replayed(tmp_path, (0, "add", cluster), (5, "add", plain))[1]) == is_said
+
+
+def test_a_set_preempts_by_its_own_class_although_the_default_one_never_does():
+    usual = {**priority_class("usual", 7), "globalDefault": True, "preemptionPolicy": "Never"}
+    engine = ran(*nodes(2), usual, service("old"))
+    engine.apply(service("new", "inference"))
+    engine.run()
+    assert bound(engine) == {"new-0-w": 2}
 
 
 def test_a_plain_pod_of_another_kai_queue_is_spared():

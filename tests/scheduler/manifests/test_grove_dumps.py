@@ -123,6 +123,7 @@ def test_a_new_set_meets_the_priority_of_the_dumped_one(value, is_evicted):
         (dump(WAITING, priorityClassName="gold"), "PriorityClass gold is not in the input"),
         (real_pods(WAITING), "PodCliqueSet/s is not in the input"),
         ([*real_pods(WAITING), from_server(clique_set())], "cannot be read"),
+        (dump(WAITING, replicas="1"), "spec.replicas: found text"),
         (dump(["a0", "a0", ""]), "the gang s-0 is below its minimum in the dump"),
     ],
 )

@@ -20,12 +20,17 @@ from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM, WANTED_Q
 from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG, GATE
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Pod, PodGroup, Queue
-from gangsched_framework.profile import KAI, STAND_IN
+from gangsched_framework.profile import KAI, STAND_IN, real_scheduler
 from gangsched_framework.saved_state import State
 
 _Member = TypeVar("_Member", bound=Pod | Group)
 _PER_PROFILE = ("ConservativeBackfill", "RemainingTimePreemption")
 """The plugins that plan for, or evict, only the jobs of their own profile."""
+_MAY_BE_EVICTED = (
+    "the pods of a set for KAI have their gang's priority here, but usually 0 in a cluster, so another scheduler may "
+    "evict them for any pod with a priority above 0"
+)
+_EVICTS_NO_OTHERS = "the stand-in has evicted pods of another scheduler; KAI evicts only its own, so the gang may wait"
 
 
 class Grove(Gate):
@@ -43,6 +48,8 @@ class Grove(Gate):
         self._has_new_queue = False
         self._refusals: dict[str, str] = {}
         """For each workload that has started here: why the real KAI would refuse one of its trees."""
+        self._foreign_victims: set[str] = set()
+        """The keys of this cycle's victims that belong to another scheduler than KAI."""
 
     # --- the stand-in -------------------------------------------------------------------------------------------------
 
@@ -87,12 +94,36 @@ class Grove(Gate):
         apart = (f"{name} treats the stand-in's jobs apart from all others" for name in _PER_PROFILE if name in plugins)
         return [self._caveat(), *apart]
 
+    def evicting(self, victim: Pod) -> None:
+        if real_scheduler(victim.scheduler_name) != KAI:
+            self._foreign_victims.add(victim.key)
+
     def cycle_ended(self, report: CycleReport) -> None:
-        self._note_broken_bases({each.pod for each in report.decisions if isinstance(each, Evict)})
-        frameworks = self._core.frameworks
-        if STAND_IN in frameworks and KAI not in frameworks and (root := self._core.world.forest.group(report.entity)):
+        victims = {each.pod for each in report.decisions if isinstance(each, Evict)}
+        self._note_broken_bases(victims)
+        if STAND_IN in self._core.frameworks and KAI not in self._core.frameworks:
+            self._compare_with_kai(report, has_foreign_victims=not victims.isdisjoint(self._foreign_victims))
+        self._foreign_victims.clear()
+
+    def _compare_with_kai(self, report: CycleReport, *, has_foreign_victims: bool) -> None:
+        """Note where a cluster with the real KAI may have decided this cycle in another way."""
+        pods = list(filter(None, map(self._core.pod, report.pods)))
+        if root := self._core.world.forest.group(report.entity):
             for text in refusals_of_kai(self._core, root, report):
                 self._refusals.setdefault(workload_key(root), text)
+            if has_foreign_victims and any(pod.scheduler_name == STAND_IN for pod in pods):
+                self._refusals.setdefault(workload_key(root), _EVICTS_NO_OTHERS)
+        if self._could_evict_a_set(pods):
+            self._warn(_MAY_BE_EVICTED)
+
+    def _could_evict_a_set(self, pods: Iterable[Pod]) -> bool:
+        """Whether one of these waits for another scheduler, and only a gang's priority protects a set's pod from it."""
+        waiting = (pod for pod in pods if not pod.node_name and real_scheduler(pod.scheduler_name) != KAI)
+        priorities = [pod.priority for pod in waiting if pod.priority > 0 and pod.preemption_policy != "Never"]
+        if not priorities:
+            return False
+        lowest, known = min(priorities), self._core.world.pods.values()
+        return any(pod.scheduler_name == STAND_IN and pod.node_name and pod.priority >= lowest for pod in known)
 
     def _note_broken_bases(self, victims: set[str]) -> None:
         """Warn if the victims break a base gang whose scaled gangs stay, as those then count as working."""
@@ -112,10 +143,11 @@ class Grove(Gate):
         keys = dict.fromkeys(map(workload_key, pods)) if self._refusals else ()
         refusals = [self._refusals[key] for key in keys if key in self._refusals]
         stands_in = KAI not in self._core.frameworks and any(pod.scheduler_name == STAND_IN for pod in pods)
-        return [*refusals, *self._caveats()] if stands_in else refusals
+        of_priority = [_MAY_BE_EVICTED] if self._could_evict_a_set(pods) else []
+        return [*dict.fromkeys(refusals), *(self._caveats() if stands_in else ()), *of_priority]
 
     def surprises(self) -> Iterable[str]:
-        return self._refusals.values()
+        return dict.fromkeys(self._refusals.values())
 
     # --- the gate -----------------------------------------------------------------------------------------------------
 

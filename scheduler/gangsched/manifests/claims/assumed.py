@@ -25,10 +25,10 @@ def is_assumed(obj: object) -> bool:
     return isinstance(obj, Stored) and obj.uid.startswith(_ASSUMED)
 
 
-def are_made_up(nodes: Iterable[Node]) -> bool:
-    """Whether there are nodes, and all come from a shape. There is then no cluster whose volumes could be exported."""
+def are_made_up(objects: Iterable[object]) -> bool:
+    """Whether these include nodes, and all come from a shape. There is then no cluster to export volumes from."""
     has_nodes = False
-    for node in nodes:
+    for node in (obj for obj in objects if isinstance(obj, Node)):
         if MADE_UP not in node.annotations:
             return False
         has_nodes = True

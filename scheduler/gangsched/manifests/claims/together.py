@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from itertools import chain
+from itertools import chain, filterfalse
 from operator import attrgetter
 
 from gangsched.manifests.claims.assumed import are_made_up, is_assumed
@@ -20,7 +20,7 @@ from gangsched_framework.claims.devices import (
 from gangsched_framework.claims.of_pod import resource_claims, volume_claims
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim, StorageClass
-from gangsched_framework.objects import ClusterObject, Node, Pod
+from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.pod_spec import VolumeRequest
 from gangsched_framework.state.object_store import T, kind_in_store
 
@@ -29,16 +29,16 @@ _DEVICES = "resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses"
 
 
 def with_claims_first(
-    context: Context, objects: list[ClusterObject], nodes: Iterable[Node] = ()
+    context: Context, objects: list[ClusterObject], beside: Iterable[object] = ()
 ) -> list[ClusterObject]:
     """Order ``objects`` so that volumes come before their claims, and claims before pods. Also check their references.
 
-    The order matters because the simulated controllers act on each object at once. ``nodes`` are those that exist
-    beside ``objects``.
+    The order matters because the simulated controllers act on each object at once. ``beside`` has the other nodes.
     """
-    stored = _by_kind_and_key(objects)
+    real_last = sorted((obj for obj in objects if isinstance(obj, Stored)), key=is_assumed, reverse=True)
+    stored = {(kind_in_store(obj), obj.key): obj for obj in real_last}
     pods = [obj for obj in objects if isinstance(obj, Pod) and obj.spec.has_claims and not obj.terminal]
-    assumes_volumes = bool(pods) and are_made_up(chain(nodes, (obj for obj in objects if isinstance(obj, Node))))
+    assumes_volumes = bool(pods) and are_made_up(chain(beside, objects))
     _References(context, list(stored.values()), assumes_volumes=assumes_volumes).check(pods)
     if not stored:
         return objects
@@ -46,12 +46,6 @@ def with_claims_first(
     if any(kind is DeviceClass for kind, _ in stored):
         _warn_of_class_requests(context, [obj for obj in objects if isinstance(obj, Pod) and not obj.node_name])
     return [*sorted(stored.values(), key=_rank), *(obj for obj in objects if not isinstance(obj, Stored))]
-
-
-def _by_kind_and_key(objects: Iterable[ClusterObject]) -> dict[tuple[type, str], Stored]:
-    """Return the last volume or device object of each name. An assumed one gives way to a real one."""
-    real_last = sorted((obj for obj in objects if isinstance(obj, Stored)), key=lambda obj: not is_assumed(obj))
-    return {(kind_in_store(obj), obj.key): obj for obj in real_last}
 
 
 def _warn_of_incomplete_pools(context: Context, slices: Sequence[ResourceSlice]) -> None:
@@ -91,7 +85,7 @@ def _rank(obj: Stored) -> int:
 class _References:
     """Warns, once for each kind, about objects that pending pods refer to and the input lacks.
 
-    A kind that an earlier read held is not checked. With ``assumes_volumes``, no volume claim is checked.
+    A kind that an earlier read held is not checked. With ``assumes_volumes``, nor is a claim that gets a volume.
     """
 
     def __init__(self, context: Context, stored: Sequence[Stored], *, assumes_volumes: bool) -> None:
@@ -107,7 +101,7 @@ class _References:
             if pod.node_name:
                 self._check_assigned(pod)
                 continue
-            for key in () if self._assumes_volumes else volume_claims(pod):
+            for key in filterfalse(self._gets_assumed_volume, volume_claims(pod)):
                 self._check_volume(key, created.get(key))
             for key, template in resource_claims(pod).items():
                 if template:
@@ -117,6 +111,13 @@ class _References:
                     found = (claim := self._find(ResourceClaim, key)) is not None and claim.allocation is None
                 if found and (hint := self._hint(DeviceClass) or self._hint(ResourceSlice)):
                     self._context.warn_once("no devices", f"the pod needs devices{hint}")
+
+    def _gets_assumed_volume(self, key: str) -> bool:
+        """A claim that names its volume, or whose class is '', needs a volume of the input even on made-up nodes."""
+        claim = self._stored.get((PersistentVolumeClaim, key))
+        if isinstance(claim, PersistentVolumeClaim) and (claim.volume_name or claim.request.storage_class == ""):
+            return False
+        return self._assumes_volumes
 
     def _check_assigned(self, pod: Pod) -> None:
         given = (self._stored.get((ResourceClaim, key)) for key in resource_claims(pod))

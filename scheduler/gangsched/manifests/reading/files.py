@@ -33,7 +33,7 @@ from gangsched.manifests.reading.sources import Source, open_sources, shown, unr
 from gangsched.manifests.reading.unread import note_lost
 from gangsched.manifests.workloads.keys import key_of, key_of_manifest
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import ClusterObject, HyperNode, Node, Pod
+from gangsched_framework.objects import ClusterObject, HyperNode, Pod
 
 Progress = Callable[[str, int, float], None]
 """A callback that gets a source's name, the number of objects read so far, and the fraction of its text parsed."""
@@ -112,7 +112,7 @@ def read_files(
         beside = list(beside)
         objects = reading.objects(beside, ReferenceChecks(known_nodes=known_nodes, known_queues=known_queues))
         nodes = chain(beside, known_nodes.values() if isinstance(known_nodes, Mapping) else ())
-        objects = with_claims_first(decoder.context, objects, (obj for obj in nodes if isinstance(obj, Node)))
+        objects = with_claims_first(decoder.context, objects, nodes)
     if unread := unread_folders(paths):
         more = f" ({len(unread) - 1} more)" if len(unread) > 1 else ""
         decoder.tell(f"{shown(unread[0])}: subfolders are not read; name them with -f{more}")

@@ -11,6 +11,7 @@ from gangsched.why.state.jobs import Goal, is_ungated
 from gangsched.why.state.nodes import requests_of
 from gangsched.why.waiting import end_of_climb, waiting
 from gangsched.why.wording import capitalized, counted, listed
+from gangsched_framework.claims.devices import ResourceClaimTemplate
 from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.objects import POD_GROUP, EntityKey
 from gangsched_framework.profile import STAND_IN
@@ -159,7 +160,15 @@ def gated(cluster: Cluster, goal: Goal) -> Finding | None:
         return None
     category = cluster.view.refusal_category(goal.job.pods[0].scheduler_name, state.gated_by)
     if category == "constraint":
-        return Finding("constraint", f"{state.reason}.")
+        return Finding("constraint", f"{state.reason}{_missing_templates(cluster, goal)}.")
     if category == "fit":  # the quorum is met, so the plugin rejects the group tree itself
         return Finding("invalid", f"{state.reason}.")
     return Finding("gated", f"plugin {state.gated_by} holds it: {state.reason}.")
+
+
+def _missing_templates(cluster: Cluster, goal: Goal) -> str:
+    """A clause that names the claim templates which the waiting pods need and the input lacks, or ''."""
+    known = cluster.view.store.lister(ResourceClaimTemplate)
+    named = {(pod.namespace, name) for pod in goal.pending for _, name in pod.spec.resource_claim_templates}
+    missing = sorted(name for namespace, name in named if known.get(f"{namespace}/{name}") is None)
+    return f"; the input lacks the ResourceClaimTemplate {listed(missing)}" if missing else ""

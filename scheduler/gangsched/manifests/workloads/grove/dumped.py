@@ -82,7 +82,8 @@ def _with_counts_of(pods: Sequence[Pod], name: str, manifest: Raw) -> Raw:
 def _cover(holder: Any, indexes: Iterable[str]) -> None:
     """Raise the holder's ``replicas`` until it has a replica of each of these indexes."""
     needed = max((int(each) + 1 for each in indexes if each.isdecimal()), default=0)
-    if needed > (holder.get("replicas") or 0):
+    replicas = holder.get("replicas") or 0
+    if isinstance(replicas, int) and replicas < needed:  # the expansion reports a count that is no number
         holder["replicas"] = needed
 
 
