@@ -102,8 +102,14 @@ def _commonest(engine: Simulator) -> Node:
 
 
 def drain(engine: Simulator, names: Sequence[str], finished: FinishedPods) -> dict[str, str]:
-    """Cordon the nodes and evict their pods. Returns pod key -> reason for each evicted pod."""
-    return _drained(engine, [named_node(engine.core, "--drain", name) for name in names], finished, "drain")
+    """Cordon the nodes and evict their pods. Returns pod key -> reason for each evicted pod.
+
+    The victim of an earlier eviction is left out. It keeps its node until its grace period ends, as without the drain.
+    """
+    nodes = [named_node(engine.core, "--drain", name) for name in names]
+    terminating = {key for key in engine.core.world.pods if key in engine.api_server.lifecycle.victims}
+    evicted = _drained(engine, nodes, finished, "drain")
+    return {key: reason for key, reason in evicted.items() if key not in terminating}
 
 
 def _drained(engine: Simulator, nodes: Sequence[Node], finished: FinishedPods, noun: str) -> dict[str, str]:

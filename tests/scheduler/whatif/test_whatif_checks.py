@@ -4,13 +4,13 @@ import json
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, engine_at
 from tests.dump_manifests import admitted_job, condition, dumped, pending_job, pod
 from tests.kueue_manifests import GPU, flavor, job, node, priority_class, queue, queued, template
 from tests.pool_manifests import pool
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.live.objects import VOLCANO, gang
-from tests.scheduler.replay.traces import group
+from tests.scheduler.replay.traces import HEADER, group
 from tests.scheduler.why import manifests as plain
 
 ALL = "--fail-on", "evicted,failed,stranded"
@@ -82,6 +82,21 @@ def test_a_group_fails_with_a_bare_pod_unless_it_is_a_gang_that_keeps_its_minimu
 )
 def test_a_drain_does_not_fail_a_pod_that_returns_or_ends_anyway(file, meta):
     assert "failed" not in found("-f", file(node(), node("m"), bare(meta=meta, nodeName="n")), "--drain", "n")
+
+
+def in_grace_period():
+    """At 20 s, when the bare pod ``notebook`` has been preempted and has 50 s left to stop."""
+    events = {"t": 0, "add": [node("n", 2), bare(nodeName="n")]}, {"t": 10, "add": bare("urgent", priority=9)}
+    return engine_at([HEADER, *events], 20, grace=60, evicted="lost", quiet=True)
+
+
+def test_a_nodes_deletion_does_not_fail_a_bare_pod_that_is_already_preempted():
+    [effect] = in_grace_period().whatif(delete="node/n").document()["evicted"]
+    assert (effect["job"], effect["bound"], "fails" in effect) == ("pod/default/notebook", 0, False)
+
+
+def test_a_drain_does_not_evict_a_pod_that_is_already_preempted():
+    assert in_grace_period().whatif(drain="n").document()["evicted"] == []
 
 
 def test_a_deleted_job_is_not_stranded(file):
