@@ -39,6 +39,16 @@ def test_objects_arrive_on_a_fork_and_no_work_ends(gangsched_benchmark):
     assert (start.now, dict(start.bindings)) == before
 
 
+def test_a_round_lists_no_victim_from_before_its_start(gangsched_benchmark):
+    start = busy()
+    start.apply(URGENT)
+    start.run_until(start.now + 60 * SECOND)
+    later = make_pod("later").priority(100).requests(gpu=8).obj()
+    result = gangsched_benchmark(later, start=start, rounds=1)
+    assert [by.name for by in result.evicted.values()] == ["later"]
+    assert [by.name for by in start.evicted.values()] == ["urgent"]
+
+
 @pytest.mark.parametrize("policy", ["kube", "volcano", "kueue"])
 def test_a_function_drives_each_fork(gangsched_benchmark, benchmark, policy):
     result = gangsched_benchmark(an_hour, start=busy(policy=policy), rounds=2)

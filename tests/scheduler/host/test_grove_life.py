@@ -193,6 +193,14 @@ def test_scaled_gangs_end_with_the_duration_of_their_base(scheduler, tmp_path):
     assert len({each["finished"] for each in started}) == 1
 
 
+def test_a_base_gang_ends_only_the_scaled_gangs_of_its_own_replica(tmp_path):
+    manifest = scaled_set(2, replicas=2)
+    manifest["metadata"]["annotations"] = {"gangsched.dev/duration": "100s"}
+    replay, _ = replayed(tmp_path, (0, "add", [*nodes(2), manifest]), (50, "add", nodes(0, 6)), retry="on-release")
+    ends = {(each["pod"].removeprefix("default/")[:3], each["finished"]) for each in replay.pods}
+    assert ends == {("s-0", 100), ("s-1", 150)}
+
+
 @pytest.mark.parametrize(
     ("api", "kind", "advice"),
     [

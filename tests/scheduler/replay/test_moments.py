@@ -162,6 +162,12 @@ def test_a_change_may_name_a_class_of_the_trace():
     assert len(replay_trace(events, at={10: job("urgent", seconds=5, priorityClassName="high")}).evictions) == 1
 
 
+def test_a_change_at_the_time_of_until_is_still_made():
+    replay, notes = noted("jobs.csv", "1x8gpu", at="10m=node.yaml", until="10m", policy="fifo")
+    assert [each["placed"] for each in replay.jobs] == [0, 600]
+    assert "--at" not in notes
+
+
 @pytest.mark.parametrize(
     ("options", "warning"),
     [({"until": "5h"}, "--at 1d is after --until"), ({}, "comes after the last job has ended")],

@@ -32,6 +32,12 @@ def test_the_nodes_only_accelerator_gives_the_same_replay_as_nvidias(policy):
         assert amd.summary["gpu_utilisation"] == nvidia.summary["gpu_utilisation"]
 
 
+def test_an_accelerator_of_which_the_nodes_have_none_is_no_second_kind():
+    replay = noted([row("a")], nodes=[node("n0", "64", **{AMD: "8", NVIDIA: "0"})])
+    assert columns(replay.jobs, "gpus placed") == [(8, 0)]
+    assert SAID in "".join(replay.notes)
+
+
 def test_a_job_is_split_by_the_size_of_those_nodes():
     assert columns(noted([row("a")], nodes=f"2x{AMD}=4").jobs, "pods placed") == [(2, 0)]
 
