@@ -1,6 +1,10 @@
-"""Under ``retry: on-release``, treats the expiry of a plugin's refusal as a release.
+"""Retries the waiting jobs when a plugin's refusal expires.
 
-That queue has no periodic retry, so a job that waits for the end of a PreemptionToleration would never be tried again.
+Under ``retry: on-release``, the expiry counts as a release. That queue has no periodic retry, so a job that waits for
+the end of a PreemptionToleration would never be tried again.
+
+Under backoff, a job waits for its next retry, as upstream's do. Only Reclaim with ``minRuntime`` ends that wait early,
+because a pod without a group would otherwise reclaim up to five and a half minutes late.
 """
 
 from __future__ import annotations
@@ -24,8 +28,11 @@ class ExpiringRefusals(Controller):
 
     @staticmethod
     def is_needed(core: Scheduler) -> bool:
-        plugins = (plugin for framework in core.frameworks.values() for plugin in framework.plugins.values())
-        return core.queue.waiting.backlog is not None and any(hasattr(each, "refusal_expires") for each in plugins)
+        if core.queue.waiting.backlog is None:
+            plugins: list[object] = [framework.reclaim for framework in core.frameworks.values()]
+        else:
+            plugins = [plugin for framework in core.frameworks.values() for plugin in framework.plugins.values()]
+        return any(hasattr(each, "refusal_expires") for each in plugins)
 
     def cycle_ended(self, report: CycleReport) -> None:
         core = self._core
@@ -50,9 +57,13 @@ class ExpiringRefusals(Controller):
         return self._timers.next_due()
 
     def reconcile(self) -> None:
-        expired = list(iter(lambda: self._timers.take_due(self._core.now), None))
-        if expired and (backlog := self._core.queue.waiting.backlog) is not None:
+        core = self._core
+        if not (expired := list(iter(lambda: self._timers.take_due(core.now), None))):
+            return
+        if (backlog := core.queue.waiting.backlog) is not None:
             backlog.release()
+        else:
+            core.activate([pod for pod in map(core.pod, expired) if pod is not None and not pod.node_name])
 
     def export_state(self) -> State:
         return {"timers": self._timers.times.copy()}

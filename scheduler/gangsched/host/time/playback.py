@@ -114,7 +114,7 @@ class Playback(Observer):
         if timer is not None and (coming or self._lifecycle.loops.current is None):
             coming.append(max(timer, self._core.now))
         # Call `_has_untried` before `next_due`: it may catch up on skipped retries, which changes `next_due`.
-        goes_on = (bool(coming) and not self._is_only_a_far_deadline(coming, deadline)) or self._needs_retries()
+        goes_on = (bool(coming) and not self._are_only_far_expiries(coming, deadline)) or self._needs_retries()
         self._skips_to_deadline = bool(coming) and not goes_on
         if goes_on and not self._skips_to_expiry() and (due := self._core.next_due()) is not None:
             coming.append(due)
@@ -122,9 +122,10 @@ class Playback(Observer):
             coming.append(self._expiry)
         return min(coming, default=None)
 
-    def _is_only_a_far_deadline(self, coming: list[int], deadline: int | None) -> bool:
+    def _are_only_far_expiries(self, coming: list[int], deadline: int | None) -> bool:
         """Whether the retries until then may be left out. A job that never fits may have a deadline of decades."""
-        return deadline is not None and set(coming) == {deadline} and deadline - self._core.now > LONGEST_REFUSAL_PLAYED
+        expiries = {deadline, self._engine.api_server.expiring_refusals.next_due()}
+        return expiries.issuperset(coming) and min(coming) - self._core.now > LONGEST_REFUSAL_PLAYED
 
     def _needs_retries(self) -> bool:
         """Whether a retry may still start a job: one is untried, or was refused for a reason that expires."""
