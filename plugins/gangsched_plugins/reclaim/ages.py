@@ -14,11 +14,13 @@ from gangsched_framework.objects import POD, EntityKey, Group, Pod
 from gangsched_framework.preemption.units import started
 from gangsched_framework.saved_state import State
 
+AGES = ("minRuntime", "spareAfter")
+
 
 def age_problems(args: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield the name of each argument that has an invalid value, with the reason."""
     ages = {}
-    for name in filter(args.__contains__, ("minRuntime", "spareAfter")):
+    for name in (each for each in AGES if args.get(each) is not None):
         try:
             ages[name] = parse_duration(str(args[name]))
         except ValueError:
@@ -30,42 +32,37 @@ def age_problems(args: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
 class Ages:
     """Knows which jobs are too young or too old to be broken. A job's age counts from when it last reached its minimum.
 
-    The running pods alone do not tell that time, because an elastic job may have lost its first pods since. So call
-    ``refresh`` between any two cycles. Without either argument, this class follows nothing.
+    The running pods alone do not tell that time, because an elastic job may have lost its first pods since. So
+    ``Holdings``, which follows the pods, passes each job that has changed to ``update``.
     """
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         for name, reason in age_problems(args):
             raise ConfigurationError(f"plugin Reclaim: found {name}={args[name]}, but {reason}")
-        self.min_runtime = parse_duration(str(args.get("minRuntime", 0)))
-        self._spare_after = parse_duration(str(args["spareAfter"])) if "spareAfter" in args else None
+        ages = {name: parse_duration(str(args[name])) for name in AGES if args.get(name) is not None}
+        self.min_runtime, self._spare_after = ages.get("minRuntime", 0), ages.get("spareAfter")
+        self._is_on = bool(self.min_runtime) or self._spare_after is not None
         self._handle = handle
         self._since: dict[EntityKey, int] = {}
         """When each running job last reached its minimum."""
         self._newest: dict[EntityKey, int] = {}
-        """The start of the newest pod of each job that had its minimum at the last ``refresh``."""
-        self._changed: dict[EntityKey, None] = {}
+        """The start of the newest pod of each job that had its minimum at its last ``update``."""
         self._old: tuple[int, frozenset[EntityKey]] | None = None
-        self._moves = None
-        if self.min_runtime or self._spare_after is not None:
-            self._moves = handle.snapshot.table.move_cursor()
-            handle.forest.on_tree_change.append(self._changed.setdefault)
 
     def export_state(self) -> State:
         return {job: (since, self._newest.get(job)) for job, since in self._since.items()}
 
     def restore_state(self, state: State) -> None:
-        if self._moves is not None:
-            self._moves = self._handle.snapshot.table.move_cursor()  # so that every job is read again
-            self._since = {EntityKey(job): since for job, (since, _) in state.items()}
-            self._newest = {EntityKey(job): newest for job, (_, newest) in state.items() if newest is not None}
+        if self._is_on:
+            self._since |= {EntityKey(job): since for job, (since, _) in state.items()}
+            self._newest |= {EntityKey(job): newest for job, (_, newest) in state.items() if newest is not None}
 
     # --- questions ----------------------------------------------------------------------------------------------------
 
     def protection(self, job: EntityKey) -> str:
         """Return why its age keeps the job from being broken, or "" if it does not."""
-        if self._moves is not None and job not in self._since:  # a pod becomes a job when its group is deleted
-            self._read(job)
+        if job not in self._since:  # a pod becomes a job when its group is deleted
+            self.update(job)
         now = self._handle.clock.time
         age = now - self._since.get(job, now)
         if age < self.min_runtime:
@@ -89,22 +86,10 @@ class Ages:
 
     # --- following the jobs -------------------------------------------------------------------------------------------
 
-    def refresh(self) -> None:
-        """Read the jobs whose pods or groups have changed."""
-        if self._moves is None:
+    def update(self, job: EntityKey) -> None:
+        """Read a job whose pods or groups have changed. Without either argument, no age is needed."""
+        if not self._is_on:
             return
-        table, roots = self._handle.snapshot.table, self._handle.forest.roots
-        table.settle()
-        if (moves := self._moves.read()) is None:
-            self._changed.update(dict.fromkeys(self._since))
-            moves = [(pod, row, 1) for row, pods in enumerate(table.pods) for pod in pods.values()]
-        for pod, _, _ in moves:
-            self._changed[pod.entity_key if pod.group_key is None else roots.get(pod.group_key, pod.entity_key)] = None
-        for job in self._changed:
-            self._read(job)
-        self._changed.clear()
-
-    def _read(self, job: EntityKey) -> None:
         pods, newest_before, now = self._bound_pods(job), self._newest.pop(job, None), self._handle.clock.time
         self._old = None
         if not pods:
