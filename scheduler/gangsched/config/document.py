@@ -231,7 +231,7 @@ def _plugin_args(item: Mapping[str, Any], path: ValuePath, source: Source, regis
     name, args = item.get("name", ""), item.get("args", {})
     here = (*path, "args")
     arguments = arguments_of(name, registry)
-    if arguments is None:
+    if arguments is None or arguments.only_warns:
         return PluginArgs(name, args, path)
     version, kind = args.get("apiVersion") or API_VERSION, args.get("kind") or f"{name}Args"
     if kind != f"{name}Args" or version != API_VERSION:

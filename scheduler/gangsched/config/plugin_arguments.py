@@ -130,7 +130,7 @@ def _with_arguments_of(
     profiles, origins = [], dict(config.origins)
     for profile in config.profiles:
         if plugin in profile.plugin_names() or plugin in controllers:
-            merged = _checked(plugin, {**profile.args.get(plugin, {}), **values}, registry)
+            merged = _merged(plugin, profile.args.get(plugin, {}), values, registry)
             profile = evolve(profile, args={**profile.args, plugin: merged})
             prefix = f"profiles.{profile.scheduler_name}.args.{plugin}"
             origins |= {f"{prefix}.{name}": "option" for name in values}
@@ -153,24 +153,25 @@ def running_plugins(config: SchedulerConfig, registry: Registry) -> list[str]:
     return list(dict.fromkeys((*in_profiles, *in_sessions, *map(controller_name, registry.controller_plugins))))
 
 
-def _checked(plugin: str, values: dict[str, Any], registry: Registry) -> dict[str, Any]:
-    """Validate the arguments of an in-tree plugin, and return them with the defaults filled in.
+def _merged(plugin: str, old: Mapping[str, Any], values: Mapping[str, Any], registry: Registry) -> dict[str, Any]:
+    """Return the ``old`` arguments of a plugin, overridden by ``values``.
 
-    Raises ConfigurationError if they are invalid. The arguments of any other plugin are returned unchanged, because
-    such a plugin validates its own arguments.
+    For an in-tree plugin, this fills in the defaults, and raises ConfigurationError if the arguments are invalid. Any
+    other plugin validates its own arguments.
     """
     if plugin not in registry or registry.is_third_party(plugin):
-        return values
+        return {**old, **values}
     if (arguments := ARGUMENTS.get(plugin)) is None:
         raise _error(f"{plugin} takes no arguments")
     problems: list[Problem] = []
     known = read(values, arguments.shape, (plugin,), problems)
+    merged: dict[str, Any] = {name: old[name] for name in old if name not in values} | known
     if not problems:
-        values = arguments.with_defaults(known)
-        problems += (problem.under((plugin,)) for problem in arguments.problems(values))
+        merged = arguments.with_defaults(merged)
+        problems += (problem.under((plugin,)) for problem in arguments.problems(merged))
     if problems:
         raise _error(problems[0].text + problems[0].hint)
-    return values
+    return merged
 
 
 def controller_name(plugin: Any) -> str:

@@ -4,8 +4,10 @@ import json
 
 import pytest
 import yaml
+from attrs import evolve
 
 from gangsched import Engine, replay_trace
+from gangsched.checkpoint.file import read_checkpoint, write_checkpoint
 from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import ConfigurationError
 from gangsched_plugins.reclaim import Reclaim
@@ -70,9 +72,7 @@ def test_a_job_is_broken_only_until_it_has_run_for_spare_after(job, accelerators
 @BOTH_RETRIES
 def test_a_waiting_job_reclaims_when_its_victim_has_run_for_min_runtime(job, retry):
     engine = start(MINIMUM, unbreakable(), JOBS[job](), retry=retry, idle=True)
-    [(time, victim)] = evictions(engine, HOUR, new(), arrival=60)
-    assert victim == "old"
-    assert 600 <= time <= (600 if retry == "on-release" else 611)
+    assert evictions(engine, HOUR, new(), arrival=60) == [(600, "old")]
 
 
 @BOTH_RETRIES
@@ -80,8 +80,15 @@ def test_a_waiting_job_reclaims_when_its_victim_has_run_for_min_runtime(job, ret
 def test_a_run_does_not_end_before_a_victim_comes_of_age(waiting, retry):
     engine = at(start(MINIMUM, unbreakable(), JOBS["gang"](), retry=retry, finish_by_duration=True), 60)
     engine.apply(waiting)
-    [time] = {report.time // SECOND for report in engine.run() if victims([report])}
-    assert 600 <= time <= (600 if retry == "on-release" else 600 + 330)  # a parked pod is retried after five minutes
+    assert {report.time for report in engine.run() if victims([report])} == {600 * SECOND}
+
+
+@BOTH_RETRIES
+def test_a_run_skips_the_retries_before_a_far_coming_of_age(retry):
+    options = {"retry": retry, "finish_by_duration": True}
+    engine = at(start({"Reclaim.minRuntime": "720h"}, unbreakable(), JOBS["gang"](), **options), 60)
+    engine.apply(new())
+    assert {report.time for report in engine.run(max_cycles=50) if victims([report])} == {720 * HOUR * SECOND}
 
 
 def test_a_job_without_a_right_keeps_no_run_going():
@@ -199,7 +206,6 @@ def test_an_age_can_be_part_of_a_compared_policy(tmp_path):
         ({"minRuntime": "-1m"}, "not a duration such as 30m or 8h"),
         ({"spareAfter": "2d"}, "not a duration such as 30m or 8h"),
         ({"spareAfter": 600}, "spareAfter"),
-        ({"spareAftr": "8h"}, "spareAfter"),
     ],
 )
 def test_a_bad_age_is_refused(arguments, message, tmp_path):
@@ -209,6 +215,29 @@ def test_a_bad_age_is_refused(arguments, message, tmp_path):
         result = gangsched("config", "view", "--plugin=Reclaim", *given)
         assert (result.exit_code, result.stdout) == (2, "")
         assert message in " ".join(result.stderr.split())
+
+
+def test_an_unknown_argument_only_warns_in_a_file_but_is_refused_as_a_flag(tmp_path):
+    arguments = {"spareAftr": "8h", "kind": "Other", "minRuntime": None}
+    (tmp_path / "config.yaml").write_text(yaml.safe_dump(sorted_by("QueueDRF", Reclaim=arguments)))
+    view = "config", "view", "--plugin=Reclaim", "-c", str(tmp_path / "config.yaml")
+    for flags in ([], ["--plugin-arg=Reclaim.minRuntime=10m"]):
+        result = gangsched(*view, *flags)
+        assert result.exit_code == 0
+        assert 'ignores the unknown argument "spareAftr"; did you mean "spareAfter"?' in " ".join(result.stderr.split())
+        assert result.stderr.count("unknown argument") == 1
+    assert gangsched(*view, "--plugin-arg=Reclaim.spareAftr=8h").exit_code == 2
+
+
+@pytest.mark.parametrize("ignored", [{"other": 1}, {"minRuntime": "soon"}, {"minRuntime": "10m"}])
+def test_a_checkpoint_from_before_the_ages_still_ignores_the_arguments(ignored, tmp_path):
+    start({}, unbreakable(), JOBS["gang"]()).save(tmp_path / "new.json")
+    with read_checkpoint(tmp_path / "new.json") as state:
+        del state["core"]["plugins"]["default-scheduler"]["Reclaim"]["state"]["ages"]
+        [profile] = state["config"].profiles
+        profile = evolve(profile, args={**profile.args, "Reclaim": ignored})
+        write_checkpoint(tmp_path / "old.json", {**state, "config": evolve(state["config"], profiles=(profile,))})
+    assert evictions(Engine.load(tmp_path / "old.json"), 60, new()) == [(60, "old")]
 
 
 def test_a_subclass_checks_its_ages_too():
