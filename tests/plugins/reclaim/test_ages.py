@@ -91,6 +91,11 @@ def test_a_run_skips_the_retries_before_a_far_coming_of_age(retry):
     assert {report.time for report in engine.run(max_cycles=50) if victims([report])} == {720 * HOUR * SECOND}
 
 
+def test_a_waiting_job_reclaims_when_the_first_of_several_victims_comes_of_age():
+    engine = at(start(MINIMUM, JOBS["gang"](), retry="on-release"), 300, gang("young", "a", 4, 4))
+    assert evictions(engine, HOUR, new(), arrival=360) == [(600, "old")]
+
+
 def test_a_job_without_a_right_keeps_no_run_going():
     engine = start(MINIMUM, gang("old", "a", 8, 8), finish_by_duration=True)
     engine.apply(gang("more", "a", 1, 1))
