@@ -9,6 +9,7 @@ from gangsched.documents.errors import printable
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.replay.playing.ledger import PodRecord
 from gangsched.replay.playing.player import ReplayResult
+from gangsched.replay.results.records import Records
 from gangsched.replay.results.unplaced import missing_group
 from gangsched.traces.history.owners import is_service
 from gangsched_framework.durations import DURATION
@@ -22,6 +23,16 @@ def slips(result: ReplayResult) -> Iterator[str]:
     yield from _missing_groups(result, waiting)
     if waiting and not result.work_left:
         yield from _endless_pods(result, waiting)
+
+
+def slips_of_jobs(records: Records) -> Iterator[str]:
+    """Like ``slips``, for the job-level path, on which a job's pods start and end together and no group is missing."""
+    if records.has_later_arrivals or all(job.placed is not None for job in records.jobs):
+        return
+    running = [job for job in records.jobs if job.placed is not None and job.finished is None]
+    if running and all(job.duration is None for job in running):
+        first = next(run.pod for run in records.pods.runs() if run.job is running[0])
+        yield _endless_warning(sum(job.pods for job in running), first, is_table=True)
 
 
 def _missing_groups(result: ReplayResult, waiting: Sequence[PodRecord]) -> Iterator[str]:
@@ -46,8 +57,11 @@ def _endless_pods(result: ReplayResult, waiting: Sequence[PodRecord]) -> Iterato
     ]
     jobs = {(record.gang and ledger.job_of(record.gang)) or record for record in (*endless, *waiting)}
     if endless and len(jobs) > 1:  # the spare pods of a single job would not run after its end either
-        pods = counted(len(endless), "[pod has|pods have] no duration and [runs|run] for ever")
-        yield (
-            f"{pods}, while others were never placed; the first is {printable(endless[0].pod.key)}. If it should end, "
-            f"give it the annotation {DURATION}"
-        )
+        is_table = result.header.format != "native" and not result.header.recorded
+        yield _endless_warning(len(endless), endless[0].pod.key, is_table=is_table)
+
+
+def _endless_warning(count: int, first: str, *, is_table: bool) -> str:
+    pods = counted(count, "[pod has|pods have] no duration and [runs|run] for ever")
+    fix = "its job a duration" if is_table else f"it the annotation {DURATION}"
+    return f"{pods}, while others were never placed; the first is {printable(first)}. If it should end, give {fix}"
