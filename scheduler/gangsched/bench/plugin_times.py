@@ -101,9 +101,8 @@ class PluginTimer:
         fork = engine.fork()
         fork.registry = self.registry(fork.registry)
         fork.reconfigure(fork.config)  # this builds the plugins again
-        for controller in fork.lifecycle.controllers:
-            if isinstance(controller, UserController):
-                self._time_controller(controller)
+        for controller in fork._controllers.values():
+            self._time_controller(controller)
         return fork
 
     def _time_controller(self, controller: UserController) -> None:

@@ -169,6 +169,10 @@ class ApiServer:
         pods = (*world.pods.values(), *self.admission.held.values())
         return [*world.pools.values(), *world.nodes.values(), *world.queues.values(), *world.forest.groups(), *pods]
 
+    def is_leaving(self, key: str) -> bool:
+        """Whether this pod is a victim that keeps its node until its grace period ends."""
+        return key in self.lifecycle.victims
+
     @property
     def has_controllers(self) -> bool:
         """False if somebody else's controllers act, and ours must not."""

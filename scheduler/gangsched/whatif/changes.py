@@ -107,7 +107,7 @@ def drain(engine: Simulator, names: Sequence[str], finished: FinishedPods) -> di
     The victim of an earlier eviction is left out. It keeps its node until its grace period ends, as without the drain.
     """
     nodes = [named_node(engine.core, "--drain", name) for name in names]
-    terminating = {key for key in engine.core.world.pods if key in engine.api_server.lifecycle.victims}
+    terminating = set(filter(engine.api_server.is_leaving, engine.core.world.pods))
     evicted = _drained(engine, nodes, finished, "drain")
     return {key: reason for key, reason in evicted.items() if key not in terminating}
 

@@ -54,7 +54,7 @@ def forecast(given: Cluster, after_run: Cluster, goal: Goal) -> Forecast:
     ends = _Ends(given)
     running = [pod for pod in after_run.view.pods.values() if pod.node_name]
     has_end = any(ends.of(pod) != FOREVER or _has_timed_root(after_run, pod) for pod in running)
-    expiry = next_expiry(after_run.engine.core.frameworks, goal.pending, after_run.engine.now)
+    expiry = next_expiry(after_run.view.profiles, goal.pending, after_run.engine.now)
     has_timer = expiry is not None or bool(after_run.engine.api_server.user_timers)
     deadlines = after_run.engine.api_server.deadlines
     if not (has_end or has_timer or any(map(deadlines.covers, _other_pods(after_run, goal)))):
