@@ -53,6 +53,13 @@ MORE = [
     Case("a line without end", b"x" * 2**25, ""),
     Case("line ends of another system", "a: 1\r\nb: [\r\n", ""),
 ]
+# `replay` reads manifests too. It knows gzip by its content, and --lenient goes on after a fault, with a warning.
+REPLAYED = {
+    ("no gzip at all", "replay"): "",
+    ("no gzip at all", "replay --lenient"): "",
+    ("cut gzip", "replay --lenient"): "the rest of the file cannot be read",
+    ("JSON nested 300 deep", "replay --lenient"): "JSON nested too deeply",
+}
 
 
 @pytest.mark.quick(without=["a line without end"])
@@ -64,6 +71,9 @@ def test_no_reader_lets_a_broken_text_through(case: Case, tmp_path: Path) -> Non
         started = time.process_time()
         result = gangsched(*arguments, str(path))
         assert time.process_time() - started < 5, reader
+        if (warning := REPLAYED.get((case.name, reader))) is not None:
+            assert (result.exit_code, warning in result.stderr) == (0, True), (reader, result.stderr)
+            continue
         assert (result.exit_code, result.stdout) == (2, ""), reader
         assert result.stderr.count("\n") == 1, (reader, result.stderr)
         assert result.stderr.removesuffix("\n").isprintable(), reader

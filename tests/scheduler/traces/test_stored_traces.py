@@ -75,7 +75,8 @@ INVALID = {
     "subgroups": (leader_worker_set(subGroupPolicy={"subGroupSize": 3}), "a-0 a-0-1"),
     "worker claims": (leader_worker_set(volumeClaimTemplates=[BAD_CLAIM]), "a-0 a-0-1"),
     "stateful claims": (stateful_set(volumeClaimTemplates=[BAD_CLAIM]), "a-0"),
-    "ephemeral": (pod(spec={**SPEC, "volumes": [{"name": "v", "ephemeral": {"volumeClaimTemplate": BAD_CLAIM}}]}), ""),
+    # The nodes come from a shape, so the claim's volume is assumed to be provided.
+    "ephemeral": (pod(spec={**SPEC, "volumes": [{"name": "v", "ephemeral": {"volumeClaimTemplate": BAD_CLAIM}}]}), "a"),
     "status": (manifest("scheduling.volcano.sh/v1beta1", "PodGroup", {}) | {"status": "Running"}, ""),
     "claim": (CLAIM | BAD_CLAIM, ""),
     "version": (manifest("storage.k8s.io/v1alpha1", "CSIStorageCapacity", {}), ""),
