@@ -85,8 +85,8 @@ def test_pods_that_run_for_ever_are_counted_if_another_is_never_placed(tmp_path,
 
 @pytest.mark.parametrize(("full_engine", "path"), [(False, "job-level"), (True, "engine")])
 def test_jobs_of_a_table_that_run_for_ever_are_counted_on_both_paths(full_engine, path):
-    service = {"app_name": "a", "cpu_request": 1, "gpu_request": 4, "memory_request": 1, "deletion_time": None}
-    jobs = [{"instance_sn": f"i{time}", **service, "creation_time": time} for time in (0, 1, 2)]
+    service = {"app_name": "a", "cpu_request": 1, "gpu_request": 4, "memory_request": 1, "deletion_time": ""}
+    jobs = [{"instance_sn": f"i{time}", **service, "creation_time": time, "scheduled_time": time} for time in (0, 1, 2)]
     replay = noted(jobs, nodes="1x8gpu", format="dlrm", policy="fifo", full_engine=full_engine)
     (text,) = said(replay, "run for ever, while")
     assert replay.summary["path"] == path
