@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable
-from itertools import accumulate
 from typing import NamedTuple
 
 from gangsched.replay.playing.ledger import PodRecord
@@ -24,18 +22,15 @@ def size_of(runs: Iterable[PodRecord]) -> JobSize:
 
     A pod that comes in the instant in which another one leaves replaces it, so the two do not add up.
     """
-    pods, milli_gpus, milli_cpu = Counter[int](), Counter[int](), Counter[int]()  # the changes at each time
+    changes = []  # (time, pods, milli-GPUs, milli-CPU), so that a departure sorts before an arrival of its instant
     # A pod may be evicted and restart in the instant of its arrival. Then only its later run counts.
     for run in {(each.pod.key, each.created): each for each in runs}.values():
-        left = run.gone if run.finished is None else run.finished
-        requests = (pods, 1), (milli_gpus, run.milli_gpus), (milli_cpu, run.pod.incoming.requested.milli_cpu)
-        for changes, amount in requests:
-            changes[run.created] += amount
-            if left is not None:
-                changes[max(left, run.created + 1)] -= amount  # a pod that lasts no time has asked too
-    most = _peak(milli_gpus)
-    return JobSize(_peak(pods), most / WHOLE_GPU if most % WHOLE_GPU else most // WHOLE_GPU, _peak(milli_cpu))
-
-
-def _peak(changes: Counter[int]) -> int:
-    return max(accumulate(changes[time] for time in sorted(changes)), default=0)
+        gpus, cpu = run.milli_gpus, run.pod.incoming.requested.milli_cpu
+        changes.append((run.created, 1, gpus, cpu))
+        if (left := run.gone if run.finished is None else run.finished) is not None:
+            changes.append((max(left, run.created + 1), -1, -gpus, -cpu))  # a pod that lasts no time has asked too
+    pods = gpus = cpu = most_pods = most_gpus = most_cpu = 0
+    for _, more_pods, more_gpus, more_cpu in sorted(changes):
+        pods, gpus, cpu = pods + more_pods, gpus + more_gpus, cpu + more_cpu
+        most_pods, most_gpus, most_cpu = max(most_pods, pods), max(most_gpus, gpus), max(most_cpu, cpu)
+    return JobSize(most_pods, most_gpus / WHOLE_GPU if most_gpus % WHOLE_GPU else most_gpus // WHOLE_GPU, most_cpu)
