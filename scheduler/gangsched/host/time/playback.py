@@ -124,8 +124,8 @@ class Playback(Observer):
 
     def _are_only_far_expiries(self, coming: list[int], deadline: int | None) -> bool:
         """Whether the retries until then may be left out. A job that never fits may have a deadline of decades."""
-        expiries = {deadline, self._engine.api_server.expiring_refusals.next_due()}
-        return expiries.issuperset(coming) and min(coming) - self._core.now > LONGEST_REFUSAL_PLAYED
+        is_far = min(coming) - self._core.now > LONGEST_REFUSAL_PLAYED
+        return is_far and {deadline, self._engine.api_server.expiring_refusals.next_due()}.issuperset(coming)
 
     def _needs_retries(self) -> bool:
         """Whether a retry may still start a job: one is untried, or was refused for a reason that expires."""
