@@ -154,7 +154,7 @@ def _template(manifest: Raw, name: str, component: Raw, path: Path) -> tuple[Raw
             places[*main, "resources"] = (*path, "resources")
     else:
         spec = dig(component, "podTemplate", "spec") or {}
-        containers = list(spec.get("containers") or ())
+        containers = list[Raw](spec.get("containers") or ())
         if all(each.get("name") != _MAIN for each in containers):
             containers.append({"name": _MAIN})
         own_meta = dig(component, "podTemplate", "metadata")
