@@ -162,10 +162,10 @@ class CachedPreEnqueue(PreEnqueue):
             if status is not None:
                 tree.reject(info, plugin)
 
-            # A pod with resource claims is not cached, unless a tree plugin rejects it. That plugin runs first next
-            # time, so the claims do not matter.
+            # Resource claims or a plugin without a scope keep a pod out of the cache, unless a tree plugin rejects it.
+            # That plugin runs first next time, so no other is asked for as long as it rejects.
             has_claims = _has_resource_claims(pod)
-            if not plugins.cacheable or (has_claims and plugin not in plugins.tree_plugins):
+            if (has_claims or not plugins.cacheable) and plugin not in plugins.tree_plugins:
                 cache.uncached[pod.key] = info
                 if status is not None:
                     rejected.append((info, status))
@@ -207,7 +207,8 @@ class CachedPreEnqueue(PreEnqueue):
                 status = results[kind]
             else:
                 member = next(iter(cohort.members.values()))
-                status = run_pre_enqueue(self._scoped.get(key.profile, _NO_PLUGINS).all, member.pod, cohort.plugin)
+                plugins = self._scoped.get(key.profile, _NO_PLUGINS)
+                status = run_pre_enqueue(plugins.with_scope, member.pod, cohort.plugin)
             if _plugin_of(status) == cohort.plugin:
                 cohort.status = status
             else:

@@ -27,8 +27,10 @@ class ScopedPlugins:
         self.pod_plugins = frozenset(name for name, scope in scopes.items() if scope == "pod")
         self.tree_plugins = tuple(name for name, scope in scopes.items() if scope == "tree")
         self.cacheable = all(scope in ("pod", "tree") for scope in scopes.values())
-        """False if some plugin declares no scope. Then every member is checked every time."""
+        """False if some plugin declares no scope. Then only the rejections of tree plugins are cached."""
         self.all = questions_of(plugins)
+        self.with_scope = questions_of([each for each in plugins if scopes[each.name] in ("pod", "tree")])
+        """The plugins that may be asked about one member for all. Another plugin might count that extra call."""
         self.without_claims = questions_of([each for each in plugins if not getattr(each, "gates_only_claims", False)])
         """The plugins that can reject a pod that has no claims."""
         self.rejector_sets = {name: frozenset((name,)) for name in self.tree_plugins}

@@ -1,5 +1,6 @@
 """The PreEnqueue cache against the plain rule, on seeded random stories: the same queue after every step."""
 
+from collections import Counter
 from random import Random
 
 import pytest
@@ -36,10 +37,23 @@ class ClaimsExist:
         return unresolvable(f"{pod.name} lacks {missing[0]}") if missing else None
 
 
+class WithoutScope:
+    """Gates the pods in ``held``, and counts its calls for each pod."""
+
+    name = "WithoutScope"
+
+    def __init__(self, held=()):
+        self.held, self.asked = held, Counter()
+
+    def pre_enqueue(self, pod):
+        self.asked[pod.name] += 1
+        return unresolvable(f"{pod.name} is held") if pod.name in self.held else None
+
+
 class Story:
     """Applies each random step to a plain queue and to a cached one."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, gates=(None, None)):
         self.dice = dice = Random(seed)
         self.claims = ClaimsExist()
         self.odd_pods = dice.choice((0, 0.1, 0.4))  # with none, most trees stay uniform
@@ -50,9 +64,9 @@ class Story:
             Cluster(
                 QueueSettings(pop_from_backoff=early_pops, pre_enqueue_cache=cache),
                 reverse=reverse,
-                extra_gate=self.claims,
+                extra_gate=gate or self.claims,
             )
-            for cache in (False, True)
+            for cache, gate in zip((False, True), gates, strict=True)
         )
         for name, parent in GROUPS.items():
             self.both("add_group", group(name, dice.randint(1, 3), parent))
@@ -142,6 +156,29 @@ def test_the_cache_changes_no_result(seed):
         assert story.cached.state == story.plain.state
         if story.plain.popped is None:
             assert saved_gates(story.cached) == saved_gates(story.plain)
+
+
+@pytest.mark.parametrize("seed", seeds(8, 300))
+def test_a_plugin_without_a_scope_is_asked_as_often_as_without_the_cache(seed):
+    held = set()
+    plain, cached = WithoutScope(held), WithoutScope(held)
+    story = Story(seed, (plain, cached))
+    for _ in range(100):
+        held ^= {f"p{story.dice.randrange(0, 40, 5)}"}
+        story.step()
+        assert (story.cached.state, cached.asked) == (story.plain.state, plain.asked)
+        if story.plain.popped is None:
+            assert saved_gates(story.cached) == saved_gates(story.plain)
+
+
+@pytest.mark.parametrize("reverse", [False, True])
+def test_a_gang_fills_in_linear_time_beside_a_plugin_without_a_scope(reverse):
+    cluster = Cluster(extra_gate=WithoutScope(), reverse=reverse)
+    cluster.add_group(group("g", 20))
+    for number in range(20):
+        cluster.add_pod(pod(f"p{number}", "g"))
+    assert cluster.queue.peek() == key("g")
+    assert cluster.framework.asked[GANG] <= 3 * 20
 
 
 def test_the_plain_rule_checks_every_member_at_every_move():
