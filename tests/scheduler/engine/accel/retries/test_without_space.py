@@ -6,7 +6,7 @@ import pytest
 
 from benchmarks.switches import OFF
 from benchmarks.trace_shapes import TOLERATION, tree_trace
-from gangsched import Engine, replay_trace
+from gangsched import Engine, engine_at, replay_trace
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.kube.group_cycle import GroupCycle
 from gangsched_framework.api import LowerPriorityPreemption
@@ -48,6 +48,30 @@ def backlog(**options):
 def test_it_saves_cycles(monkeypatch, priorities, options):
     fast, plain = with_and_without(monkeypatch, backlog(priorities=priorities), **options)
     assert fast < plain
+
+
+def state_of(engine):
+    """The queue, and the conditions that say why each pod and group waits."""
+    queue, cluster = engine.queue_state(), engine.cluster
+    owners = {key: pod.status for key, pod in cluster.pods.items()} | dict(cluster.groups)
+    return queue, dict(engine.bindings), {key: owner.conditions for key, owner in owners.items()}
+
+
+def test_it_goes_on_after_a_stop(monkeypatch):
+    fast, plain = with_and_without(monkeypatch, backlog(), at={1: make_node("new").capacity(gpu=1, pods=9).obj()})
+    assert fast < plain
+
+
+def test_it_ends_at_a_stop_that_adds_a_callback(monkeypatch):
+    at = {1: lambda engine: engine.on_report.append(lambda _: None), 2: lambda _: None}
+    fast, plain = with_and_without(monkeypatch, backlog(), at=at)
+    assert fast == plain
+
+
+def test_engine_at_has_current_messages():
+    fast = state_of(engine_at(backlog(), 150, quiet=True))
+    with OFF["trees without space"]():
+        assert fast == state_of(engine_at(backlog(), 150, quiet=True))
 
 
 class OwnVictims(LowerPriorityPreemption):
@@ -125,3 +149,15 @@ def test_random_traces_give_equal_results(monkeypatch, number):
         monkeypatch, events, causes=True, until=draw.choice((None, draw.randrange(30, 200))), **options
     )
     assert fast
+
+
+@pytest.mark.parametrize("seed", seeds(4, 30))
+def test_each_stop_sees_what_it_would_after_every_retry(monkeypatch, seed):
+    draw, seen = Random(seed), []
+    events = varied(backlog(priorities=draw.choice((1, 3)), seed=seed), draw)
+    # A tree that loses a member may never be tried again, and then keeps the messages of its last real attempt.
+    events = [event for event in events if event.get("delete", {}).get("kind") in (None, "Node")]
+    at = dict.fromkeys(draw.sample(range(20, 250), 3), lambda engine: seen.append(state_of(engine)))
+    with_and_without(monkeypatch, events, at=at, **draw.choice(({}, {"policy": "drf", "retry": "backoff"})))
+    assert len(seen) == 6
+    assert seen[:3] == seen[3:]
