@@ -87,7 +87,8 @@ def play(trace, options, *, idle, until=None, shares=True):
     source = open_trace(complaints)
     player = Player(engine, source.header, complaints, log=OutcomeLog(log), declare_queues=True, until=until)
     player.watch = series = ShareSeries(engine) if shares else None
-    result = player.play(source.events())
+    with complaints.open_files:
+        result = player.play(source.events())
     engine.core._check()
     left = {
         "hash": result.decisions_hash,

@@ -333,8 +333,10 @@ def _queue_checks(points: Sequence[Point], runs: Sequence[ReplayOptions], *, is_
 def _columns(runs: Sequence[ReplayOptions], by: str | None) -> list[str | None]:
     """The column that ``by`` means in each run. Each header is read once, so that a bad one stops the sweep now."""
     readings = [(id(run.trace), run.format, repr(run.columns), run.lenient) for run in runs]
-    previews = {reading: Preview(run) for reading, run in dict(zip(readings, runs, strict=True)).items()}
-    columns = {reading: None if by is None else preview.column(by) for reading, preview in previews.items()}
+    columns = {}
+    for reading, run in dict(zip(readings, runs, strict=True)).items():
+        with closing(Preview(run)) as preview:
+            columns[reading] = None if by is None else preview.column(by)
     return [columns[reading] for reading in readings]
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 
 from attrs import define, field
@@ -25,6 +25,9 @@ class Complaints:
 
     ``skipped`` counts the skipped faults, and ``first`` is the message of the first one. The function given as ``tell``
     receives the notes on how the trace was read, as text.
+
+    Readers are lazy, so they put the files that they open on ``open_files``. Read within ``with open_files``, which
+    closes them also if the reading stops early.
     """
 
     path: str
@@ -35,6 +38,7 @@ class Complaints:
     _warnings: int = 0
     last_warned_line: int = field(default=0, init=False, eq=False)
     _defer: Callable[[Callable[[], None]], None] | None = field(default=None, init=False, eq=False)
+    open_files: ExitStack[None] = field(factory=ExitStack, init=False, eq=False, repr=False)
 
     @property
     def name(self) -> str:

@@ -83,12 +83,16 @@ def open_trace(
     if stream is None and known is None and os.path.isdir(complaints.path):
         _refuse_table_options(given, pod_per_gpu)
         return PlainManifests.of_folder(complaints, kinds)
-    text = TraceText(complaints, stream)
-    if known == "native" or (known is None and is_event_trace(text)):
-        return _open_events(text, given, pod_per_gpu, kinds, objects)
-    refuse_recording(text.head(_LINES_OF_RECORDING), complaints)
-    source = _open_objects(text, known, given, pod_per_gpu, kinds)
-    return _open_text(text, known, given, pod_per_gpu, kinds) if source is None else source
+    try:
+        text = TraceText(complaints, stream)
+        if known == "native" or (known is None and is_event_trace(text)):
+            return _open_events(text, given, pod_per_gpu, kinds, objects)
+        refuse_recording(text.head(_LINES_OF_RECORDING), complaints)
+        source = _open_objects(text, known, given, pod_per_gpu, kinds)
+        return _open_text(text, known, given, pod_per_gpu, kinds) if source is None else source
+    except BaseException:
+        complaints.open_files.close()
+        raise
 
 
 def _open_objects(

@@ -58,11 +58,11 @@ class TraceText:
     """
 
     def __init__(self, complaints: Complaints, stream: BinaryIO | None = None) -> None:
-        """``stream`` takes the place of the file ``complaints.path``."""
+        """``stream`` takes the place of the file ``complaints.path``. It is left open, as is standard input."""
         self.complaints = complaints
         self._is_native = False
         try:
-            self._bytes = _Digested(stream or _open(complaints.path))
+            self._bytes = _Digested(stream) if stream else _open(complaints)
         except (OSError, ValueError) as problem:  # ValueError: a path with a null character
             raise invalid(unreadable(problem), where=complaints.name) from None
         self._lines = self._read()
@@ -147,8 +147,9 @@ class TraceText:
 class _Digested(io.RawIOBase):
     """Reads ``stream`` and hashes its bytes on the way. ``zipped`` is true if it starts like a gzip file."""
 
-    def __init__(self, stream: BinaryIO) -> None:
-        self._stream = stream
+    def __init__(self, stream: BinaryIO, *, close_at_end: bool = False) -> None:
+        self._stream, self._close_at_end = stream, close_at_end
+        self._has_ended = False
         self._sum = hashlib.sha256()
         self._ahead = stream.read(_MARK)
         self.zipped = self._ahead.startswith(_GZIP)
@@ -157,11 +158,16 @@ class _Digested(io.RawIOBase):
         return True
 
     def readinto(self, buffer: WriteableBuffer) -> int:
+        if self._has_ended:
+            return 0
         view = memoryview(buffer).cast("B")
         block = self._ahead[: len(view)] or cast("io.BufferedIOBase", self._stream).read1(len(view))
         self._ahead = self._ahead[len(block) :]
         self._sum.update(block)
         view[: len(block)] = block
+        self._has_ended = not block
+        if self._has_ended and self._close_at_end:
+            self._stream.close()
         return len(block)
 
     def sha256(self) -> str:
@@ -170,11 +176,6 @@ class _Digested(io.RawIOBase):
             pass
         return self._sum.hexdigest()
 
-    def close(self) -> None:
-        """Close the wrapped stream too."""
-        self._stream.close()
-        super().close()
-
 
 def sha256_of(path: str | Path) -> str:
     """SHA-256 of a file's raw bytes."""
@@ -182,8 +183,12 @@ def sha256_of(path: str | Path) -> str:
         return hashlib.file_digest(stream, "sha256").hexdigest()
 
 
-def _open(path: str) -> BinaryIO:
-    return standard_input() if path == STDIN else Path(path).open("rb")
+def _open(complaints: Complaints) -> _Digested:
+    """Open ``complaints.path``. A file also closes at its end, since programs that call ``open_trace`` close none."""
+    if complaints.path == STDIN:
+        return _Digested(standard_input())
+    file = complaints.open_files.enter_context(Path(complaints.path).open("rb"))  # noqa: SIM115
+    return _Digested(file, close_at_end=True)
 
 
 def _as_text(raw: _Digested, name: str) -> TextIO:

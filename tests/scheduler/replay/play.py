@@ -25,12 +25,13 @@ def play_with_reports(
 ) -> tuple[ReplayResult, list[CycleReport]]:
     """The result and the reports of all cycles."""
     complaints = Complaints(path, lenient)
-    source = open_trace(complaints)
-    engine = Engine(source.header.config, feature_gates=source.header.feature_gates)
-    reports: list[CycleReport] = []
-    engine.on_report.append(reports.append)
-    player = Player(engine, source.header, complaints, check=True, **options)
-    return player.play(source.events(), nodes or []), reports
+    with complaints.open_files:
+        source = open_trace(complaints)
+        engine = Engine(source.header.config, feature_gates=source.header.feature_gates)
+        reports: list[CycleReport] = []
+        engine.on_report.append(reports.append)
+        player = Player(engine, source.header, complaints, check=True, **options)
+        return player.play(source.events(), nodes or []), reports
 
 
 def moments(result: ReplayResult) -> dict[str, tuple[float | None, float | None]]:

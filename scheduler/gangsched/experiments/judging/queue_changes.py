@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Any
 
 from attrs import evolve
@@ -64,8 +64,8 @@ class _History:
     def __init__(self, run: ReplayOptions) -> None:
         self._is_recorded = True
         try:
-            preview = Preview(run)
-            objects, self.nodes = preview.queues_and_nodes(run)
+            with closing(Preview(run)) as preview:
+                objects, self.nodes = preview.queues_and_nodes(run)
             self._is_recorded = preview.is_recorded
         except GangschedError:  # the replay reports it, or reads the trace with a plugin's help
             objects, self.nodes = [], []

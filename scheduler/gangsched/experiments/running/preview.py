@@ -6,6 +6,7 @@ import math
 import re
 import sys
 from collections.abc import Iterable, Sequence
+from contextlib import closing
 from functools import cached_property
 
 from gangsched.config.plugin_loading import plugin_registry
@@ -70,16 +71,20 @@ def _kinds_of(options: ReplayOptions) -> WorkloadKinds:
 
 
 class Preview:
-    """The constructor reads the trace's header, and the rest is read on demand. Raises InputError."""
+    """The constructor reads the trace's header, and the rest is read on demand until ``close``. Raises InputError."""
 
     def __init__(self, options: ReplayOptions) -> None:
         self._name, rows = (str(options.trace), None) if is_path(options.trace) else ("<rows>", options.trace)
         complaints = Complaints(self._name, lenient=bool(options.lenient))
         known = None if options.format == "auto" else options.format
         kinds = _kinds_of(options)
-        self._source = open_trace(complaints, known, columns=options.columns, rows=rows, kinds=kinds)
         self._load = options.load
         self._until = None if options.until is None else nanoseconds(options.until, "until")
+        self._source = open_trace(complaints, known, columns=options.columns, rows=rows, kinds=kinds)
+        self._open_files = complaints.open_files
+
+    def close(self) -> None:
+        self._open_files.close()
 
     @cached_property
     def _arrivals(self) -> list[int]:
@@ -152,8 +157,10 @@ class Preview:
             fields = {name: field for field, name in self._source.reader.names.items() if field in JOB_COLUMNS}
             others = self._source.extra_columns
         else:
-            lines = TraceText(Complaints(self._name)).table_lines()
-            fields, others = {}, tuple({name: None for _, line in lines for name in _ANNOTATION.findall(line)})
+            complaints = Complaints(self._name)
+            with complaints.open_files:
+                lines = TraceText(complaints).table_lines()
+                fields, others = {}, tuple({name: None for _, line in lines for name in _ANNOTATION.findall(line)})
         in_results = names_in_results(others)
         known = (
             {name: name for name in (*JOB_COLUMNS, *in_results)} | fields | dict(zip(others, in_results, strict=True))
@@ -240,7 +247,8 @@ def check_fleets(runs: Iterable[ReplayOptions]) -> None:
         if any(getattr(run, name) is not None for name in _OF_FLEET)
     }
     for run in distinct.values():
-        Preview(run).check_fleet(run)
+        with closing(Preview(run)) as preview:
+            preview.check_fleet(run)
 
 
 def check_outage_tables(runs: Iterable[ReplayOptions]) -> None:
@@ -251,4 +259,5 @@ def check_outage_tables(runs: Iterable[ReplayOptions]) -> None:
 
     distinct = {(named(run.trace), named(run.failures)): run for run in runs if run.failures is not None}
     for run in distinct.values():
-        Preview(run).check_outages(run)
+        with closing(Preview(run)) as preview:
+            preview.check_outages(run)

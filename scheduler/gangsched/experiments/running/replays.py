@@ -103,12 +103,12 @@ def _look_ahead(every: Sequence[ReplayOptions], plan: Plan, log: NoteLog) -> tup
     """The column for ``by``, how to resample, and the seeds, or none if they would change nothing."""
     if plan.by is None and not plan.seeds:
         return None, "none", ()
-    preview = Preview(every[0])
-    column = None if plan.by is None else preview.column(plan.by)
-    if not plan.seeds:
-        return column, "none", ()
-    has_outages = any(options.mtbf is not None for options in every)
-    resample = preview.resample(plan.resample, plan.seeds, has_outages, log)
+    with closing(Preview(every[0])) as preview:
+        column = None if plan.by is None else preview.column(plan.by)
+        if not plan.seeds:
+            return column, "none", ()
+        has_outages = any(options.mtbf is not None for options in every)
+        resample = preview.resample(plan.resample, plan.seeds, has_outages, log)
     if resample == "none" and not has_outages:
         # Equal resamples would give an interval of no width, which would pass for certainty.
         log(

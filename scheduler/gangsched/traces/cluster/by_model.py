@@ -121,7 +121,12 @@ def speed_rows(given: Any) -> list[SpeedRow]:
 
 
 def _read_table(given: Any) -> list[SpeedRow]:
-    table, complaints = _open(given)
+    complaints = Complaints(os.fspath(given) if isinstance(given, str | os.PathLike) else "<speed>")
+    with complaints.open_files:
+        return _speed_rows(_open(given, complaints), complaints)
+
+
+def _speed_rows(table: Table, complaints: Complaints) -> list[SpeedRow]:
     names = [normal(name) for name in table.header]
     model_at = next(names.index(name) for name in _MODEL_COLUMNS if name in names)
     speed_at = names.index("speed")
@@ -161,9 +166,8 @@ def _read_table(given: Any) -> list[SpeedRow]:
     return list(rows.values())
 
 
-def _open(given: Any) -> tuple[Table, Complaints]:
+def _open(given: Any, complaints: Complaints) -> Table:
     if isinstance(given, str | os.PathLike):
-        complaints = Complaints(os.fspath(given))
         if not os.path.exists(given):
             raise found(describe(os.fspath(given)), f"a file that exists, or {_EXPECTED['--speed']}", "--speed")
         if parquet.is_parquet(complaints.path):
@@ -171,12 +175,11 @@ def _open(given: Any) -> tuple[Table, Complaints]:
         else:
             table = from_lines(TraceText(complaints).table_lines(), _known_columns, complaints)
     else:
-        complaints = Complaints("<speed>")
         table = from_objects(given, complaints, "speed")
     if table is None or _known_columns(table.header) < 2:
         problem = found("no table of speeds", "the columns model and speed")
         raise complaints.at(1 if table is None else table.line, problem)
-    return table, complaints
+    return table
 
 
 def _known_columns(header: Sequence[str]) -> int:

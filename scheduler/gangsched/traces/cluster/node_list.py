@@ -75,9 +75,11 @@ def is_table(path: str) -> bool:
         return False
     if name.endswith((".csv", ".tsv")) or parquet.is_parquet(path):
         return True
-    text = TraceText(Complaints(path))
-    if any(_SINFO.search(line) for _, line in islice(text.table_lines(), 5)):  # sinfo -l begins with the date
-        return True
+    complaints = Complaints(path)
+    with complaints.open_files:
+        text = TraceText(complaints)
+        if any(_SINFO.search(line) for _, line in islice(text.table_lines(), 5)):  # sinfo -l begins with the date
+            return True
     return ":" not in text.beginning and is_node_list(re.split("[,;|\t]", text.beginning))
 
 

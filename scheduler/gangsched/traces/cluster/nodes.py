@@ -150,8 +150,9 @@ def read_nodes(
     """The nodes of a table, or of a file or folder of manifests that holds nothing else. Raises InputError."""
     if is_table(path):
         complaints = Complaints(path, tell=tell)
-        listed = read_node_list(open_node_list(complaints), complaints, MOST_NODES)
-        return [_listed_node(each, limit_pods) for each in listed]
+        with complaints.open_files:
+            listed = read_node_list(open_node_list(complaints), complaints, MOST_NODES)
+            return [_listed_node(each, limit_pods) for each in listed]
     nodes = read_only(Node, path, decoder, "--nodes")
     if not nodes:  # no error, because an event trace or another file may bring the nodes
         decoder.tell(f"{path}: the file holds no Node, so --nodes adds none")

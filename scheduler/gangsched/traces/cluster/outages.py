@@ -79,14 +79,15 @@ def read_outages(
     if isinstance(given, list | tuple) and not given:
         return []
     complaints = Complaints(os.fspath(given) if isinstance(given, str | os.PathLike) else "<failures>")
-    table = _table_of(given, complaints)
-    names = [*map(normal, table.header)]
-    places = {column: names.index(column) for column in _COLUMNS if column in names}
-    rows = [
-        (line, {column: cells[at] for column, at in places.items()})
-        for line, cells in table.rows
-        if not is_totals(cells)
-    ]
+    with complaints.open_files:
+        table = _table_of(given, complaints)
+        names = [*map(normal, table.header)]
+        places = {column: names.index(column) for column in _COLUMNS if column in names}
+        rows = [
+            (line, {column: cells[at] for column, at in places.items()})
+            for line, cells in table.rows
+            if not is_totals(cells)
+        ]
     times, targets = OutageTimes([row for _, row in rows], table.separator, calendar), _Targets(nodes)
     outages: list[Outage] = []
     past = 0

@@ -1,6 +1,7 @@
 """What a comparison or a sweep finds out about its trace before the first replay."""
 
 import json
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -25,7 +26,8 @@ def list_of_pods():
 
 def resampled(trace, asked=None, seeds=2, has_outages=False, **options):
     notes = []
-    how = Preview(ReplayOptions(trace=trace, **options)).resample(asked, range(1, seeds + 1), has_outages, notes.append)
+    with closing(Preview(ReplayOptions(trace=trace, **options))) as preview:
+        how = preview.resample(asked, range(1, seeds + 1), has_outages, notes.append)
     return how, *(str(note).removeprefix("warning: ") for note in notes)
 
 

@@ -314,7 +314,8 @@ def _play(trace: str, *, idle: bool, **options: Any) -> tuple[dict[str, object],
     engine = Engine(idle=idle)
     log = io.StringIO()
     player = Player(engine, source.header, complaints, check=True, log=OutcomeLog(log), **options)
-    result = player.play(source.events())
+    with complaints.open_files:
+        result = player.play(source.events())
     engine.core._check()
     found = {
         "hash": result.decisions_hash,

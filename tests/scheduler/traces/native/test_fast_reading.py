@@ -90,9 +90,10 @@ def test_faults_are_reported_in_the_order_of_their_lines(tmp_path, monkeypatch, 
 @pytest.mark.parametrize("indent", [None, 2])
 def test_a_pipe_is_read_event_by_event(indent):
     source, sink = os.pipe()
-    with open(source), open(sink, "w", buffering=1) as pipe:
+    complaints = Complaints(f"/dev/fd/{source}")
+    with open(source), open(sink, "w", buffering=1) as pipe, complaints.open_files:
         print(json.dumps(HEADER), file=pipe)
-        events = open_trace(Complaints(f"/dev/fd/{source}")).events()
+        events = open_trace(complaints).events()
         for line in pods():
             print(json.dumps(line, indent=indent), file=pipe)
             assert next(events).identity.name == line["add"]["metadata"]["name"]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import hashlib
 import os
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import closing, contextmanager
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -71,13 +71,13 @@ def table(complaints: Complaints) -> Table:
     named = {part: names + [name for name in parts[part] if name not in names] for part, names in stored.items()}
     header = _header(named, complaints)
 
-    def rows() -> Iterator[Sequence[object]]:
+    def rows() -> Generator[Sequence[object], None, None]:
         for part, partition in parts.items():
             with _opened(part, arrow) as file:
                 for batch in file.iter_batches(_ROWS_AT_ONCE, columns=stored[part]):
                     yield from zip(*_columns(batch, header, partition, arrow), strict=True)
 
-    return from_values(header, rows(), complaints)
+    return from_values(header, complaints.open_files.enter_context(closing(rows())), complaints)
 
 
 def _parts(complaints: Complaints) -> dict[str, dict[str, str]]:

@@ -56,7 +56,8 @@ def play(path, rows, order, *, idle, until=None, shares=True):
     source = open_trace(complaints)
     player = Player(engine, source.header, complaints, log=OutcomeLog(log), declare_queues=True, until=until)
     player.watch = series = ShareSeries(engine) if shares else None
-    result = player.play(source.events(), nodes_of("3x8gpu"))
+    with complaints.open_files:
+        result = player.play(source.events(), nodes_of("3x8gpu"))
     engine.core._check()
     conditions = {key: pod.status.conditions for key, pod in engine.core.world.pods.items()}
     lines = sorted(log.getvalue().splitlines()), series and list(series.rows())
