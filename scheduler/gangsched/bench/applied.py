@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import math
 import time
 from collections.abc import Callable, Sequence
 
 from gangsched.api import Engine, Source
-from gangsched.bench.outcome import Outcome
 from gangsched.bench.phases import Phase, PhasedTrial
 from gangsched.bench.plugin_times import PluginTimer
 from gangsched_framework.objects import ClusterObject, Pod
@@ -57,7 +55,3 @@ class DrivenTrial(PhasedTrial):
     def _play(self, phase: Phase) -> None:
         self._cycle_start = time.perf_counter()
         self._drive(self.engine)
-
-    def _without_attempts(self) -> Outcome:
-        """A quiet hour of a cluster still has a time, though none per pod."""
-        return Outcome(0, math.nan, math.nan, bindings=self.engine.bindings, evicted=self.engine.evicted)

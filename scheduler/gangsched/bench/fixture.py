@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
-from statistics import median
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from statistics import harmonic_mean, median, median_high, median_low
 from typing import Any
 
 import numpy as np
@@ -13,7 +14,7 @@ import numpy as np
 from gangsched.api import Engine, Source
 from gangsched.bench.applied import AppliedTrial, DrivenTrial
 from gangsched.bench.case import Case
-from gangsched.bench.cases import find
+from gangsched.bench.cases import CASES, UPSTREAM_FAMILIES, find
 from gangsched.bench.measure import measure_plugins
 from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.phases import PhasedTrial, trial_of_workload
@@ -42,12 +43,15 @@ def benchmark_engine(
     by_plugin: bool = False,
     warmup: bool = False,
     start: Engine | None = None,
+    _on_warnings: Callable[[list[str]], object] | None = None,
     **options: Any,
 ) -> Outcome:
     """Time the pending pods of ``sources``, or of a built-in ``case``, on ``Engine(**options)``.
 
     With ``start``, each round begins on a fork of that engine, and ``sources`` may be one function that drives it.
+    ``_on_warnings`` receives the warnings of the last timed round's engine, which the test itself cannot reach.
     """
+    _refuse_names_of_cases(sources)
     drive = next(filter(callable, sources), None)
     if start is not None or drive is not None:
         _check_start(start, sources, [*options, *(["case"] if case else [])])
@@ -60,8 +64,10 @@ def benchmark_engine(
     warmup_rounds = 1 if warmup and not benchmark.disabled else 0
     last_timed_round = 1 if benchmark.disabled else warmup_rounds + rounds
     plugins = plugins_by_round(plugin_sources(options.pop("plugins", ())), last_timed_round)
+    engine: Engine | None = None
 
     def new_trial(timer: PluginTimer | None = None) -> PhasedTrial:
+        nonlocal engine
         if start is None:
             engine = (Engine if timer is None else timer.engine)(plugins=next(plugins), **options)
         else:
@@ -74,10 +80,25 @@ def benchmark_engine(
             return DrivenTrial(engine, drive, timer)
         return AppliedTrial(engine, given, timer, is_fork=start is not None)
 
-    outcome = benchmark_trials(benchmark, new_trial, rounds, limit, warmup_rounds)
+    try:
+        outcome = benchmark_trials(benchmark, new_trial, rounds, limit, warmup_rounds)
+    finally:  # a warning may say why there was nothing to measure
+        if engine is not None and _on_warnings is not None:
+            with suppress(GangschedError):  # an engine that has failed must not hide the first error
+                _on_warnings(engine.warnings)
     if by_plugin:
         _store_times_by_plugin(benchmark, new_trial, limit)
     return outcome
+
+
+def _refuse_names_of_cases(sources: Sequence[object]) -> None:
+    """Raise GangschedError if a source names a built-in case, and no file."""
+    families = {*UPSTREAM_FAMILIES, *(case.family for case in CASES)}
+    for source in sources:
+        if isinstance(source, str) and source.partition("/")[0] in families and not Path(source).exists():
+            raise GangschedError(
+                f"{source!r} is not a file; to run a built-in case, call gangsched_benchmark(case={source!r})"
+            )
 
 
 def _check_start(start: object, sources: Sequence[object], others: Sequence[str]) -> None:
@@ -140,17 +161,22 @@ def benchmark_trials(
         benchmark.extra_info.update(
             us_per_pod=median(outcome.seconds for outcome in outcomes) * 1e6,
             cpu_us_per_pod=median(outcome.cpu_seconds for outcome in outcomes) * 1e6,
-            groups_per_second=median(outcome.groups_per_second for outcome in outcomes),
+            groups_per_second=_median_rate([outcome.groups_per_second for outcome in outcomes]),
             **_cycle_percentiles(outcomes),
         )
     else:
         warnings.warn(
-            "The engine tried no pod during the function, so the round's time includes no scheduling cycle, and there "
-            "are no rates per pod. To time cycles, run the engine for longer, or apply a job or a node first.",
+            "The engine tried no pod during the round, so its time includes no scheduling cycle, and there are no "
+            "rates per pod. To time cycles, run the engine for longer, or add a job that can start, or a node.",
             GangschedWarning,
             stacklevel=3,
         )
     return outcomes[-1]
+
+
+def _median_rate(rates: Sequence[float]) -> float:
+    """Return the rate at the median time, so that it agrees with ``us_per_pod`` for an even number of rounds too."""
+    return float(harmonic_mean([median_low(rates), median_high(rates)]))
 
 
 def _cycle_percentiles(outcomes: Sequence[Outcome]) -> dict[str, float]:

@@ -144,7 +144,12 @@ class PhasedTrial:
         )
 
     def _without_attempts(self) -> Outcome:
-        """Return the outcome of a run that has tried no pod. Here that is a fault, so this raises GangschedError."""
+        """Return the outcome of a run that has tried no pod. Raises GangschedError without ``every_attempted``.
+
+        On a busy cluster, a quiet hour or an arrival that must wait still has a time, though none per pod.
+        """
+        if self._every_attempted:
+            return Outcome(0, math.nan, math.nan, bindings=self.engine.bindings, evicted=self.engine.evicted)
         raise GangschedError(
             "there is nothing to measure: no pod was attempted while the clock ran, that "
             f"is, in the timed part of the benchmark{self._what_holds_pods()}"

@@ -21,10 +21,9 @@ _PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched
 _MEASURED = pytest.StashKey[_Rows]()
 _SAVED = pytest.StashKey[_Rows]()
 _CYCLES = pytest.StashKey[dict[str, str]]()
-_CYCLE_LINE = (
-    "{groups_per_second:,.0f} groups/s; a cycle in us: p50 {cycle_us_p50:,.0f}, p90 {cycle_us_p90:,.0f}, "
-    "p99 {cycle_us_p99:,.0f}"
-)
+_WARNINGS = pytest.StashKey[dict[str, list[str]]]()
+"""The warnings of each test's engine, by the test's node ID."""
+_HAS_HIDDEN_TABLES = pytest.StashKey[bool]()
 
 
 class _PlainImports:
@@ -71,11 +70,20 @@ def gangsched_benchmark(request: pytest.FixtureRequest) -> Iterator[Callable[...
     except pytest.FixtureLookupError:
         raise pytest.UsageError("gangsched_benchmark needs pytest-benchmark: pip install pytest-benchmark") from None
     rounds, warmup = int(_option(request, "min_rounds")), bool(_option(request, "warmup"))
-    yield partial(benchmark_engine, benchmark, rounds=rounds, warmup=warmup)
+    warnings = request.config.stash.setdefault(_WARNINGS, {}).setdefault(benchmark.fullname, [])
+    yield partial(benchmark_engine, benchmark, rounds=rounds, warmup=warmup, _on_warnings=warnings.extend)
     if rows := _rows_in(benchmark.extra_info):
         request.config.stash.setdefault(_MEASURED, {})[benchmark.fullname] = rows
     if benchmark.stats is not None and "cycle_us_p50" in benchmark.extra_info:
-        request.config.stash.setdefault(_CYCLES, {})[benchmark.fullname] = _CYCLE_LINE.format_map(benchmark.extra_info)
+        request.config.stash.setdefault(_CYCLES, {})[benchmark.fullname] = _cycle_line(benchmark.extra_info)
+
+
+def _cycle_line(extra_info: dict[str, Any]) -> str:
+    """Return the rates of a benchmark and the times of its cycles. Pods without groups have no rate of groups."""
+    rates = {"pods": 1e6 / extra_info["us_per_pod"], "groups": extra_info["groups_per_second"]}
+    shown = (f"{rate:{',.0f' if rate >= 10 else '.2g'}} {unit}/s" for unit, rate in rates.items() if rate)
+    times = (f"p{rank} {extra_info[f'cycle_us_p{rank}']:,.0f}" for rank in (50, 90, 99))
+    return f"{', '.join(shown)}; a cycle in us: {', '.join(times)}"
 
 
 def _option(request: pytest.FixtureRequest, name: str) -> Any:
@@ -104,9 +112,26 @@ def pytest_benchmark_compare_machine_info(config: pytest.Config, compared_benchm
             config.stash.setdefault(_SAVED, {})[saved["fullname"]] = rows
 
 
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    """In a worker of pytest-xdist, send what the summary needs to the process that prints it."""
+    if (output := getattr(session.config, "workeroutput", None)) is not None:
+        stash = session.config.stash
+        output["gangsched"] = stash.get(_WARNINGS, {}), _MEASURED in stash
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node: Any) -> None:
+    """Keep what a worker of pytest-xdist has sent. A worker that crashed has sent nothing."""
+    warnings, has_tables = getattr(node, "workeroutput", {}).get("gangsched", ({}, False))
+    node.config.stash.setdefault(_WARNINGS, {}).update(warnings)
+    if has_tables:
+        node.config.stash[_HAS_HIDDEN_TABLES] = True
+
+
 @pytest.hookimpl(tryfirst=True)  # pytest-benchmark ends the summary with an exception if a comparison fails
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
-    """Print the times of the cycles, and the times by plugin beside those of the compared run."""
+    """Print the engines' warnings, the times of the cycles, and the times by plugin beside the compared run's."""
+    _print_warnings(terminalreporter, config.stash.get(_WARNINGS, {}))
     if cycles := config.stash.get(_CYCLES, {}):
         terminalreporter.write_sep("-", "scheduling cycles")
         for test, line in cycles.items():
@@ -116,6 +141,23 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
 
         terminalreporter.write_sep("-", f"CPU time by plugin: {test}")
         terminalreporter.write_line(plugin_table(rows, config.stash.get(_SAVED, {}).get(test)))
+    if _HAS_HIDDEN_TABLES in config.stash:
+        terminalreporter.write_line("pytest-xdist hides the table of by_plugin=True; run with -n 0 to see it.")
+
+
+def _print_warnings(terminalreporter: Any, warnings: dict[str, list[str]]) -> None:
+    """Print each warning once, below the tests that had it. A Python warning could fail those tests."""
+    tests_of: dict[str, set[str]] = {}
+    for test in sorted(warnings):
+        for text in warnings[test]:
+            tests_of.setdefault(text, set()).add(test)
+    if tests_of:
+        terminalreporter.write_sep("-", "warnings of the engine", yellow=True)
+    for text, tests in tests_of.items():
+        from gangsched_framework.errors import on_one_line
+
+        others = f" and {len(tests) - 1} more" if len(tests) > 1 else ""
+        terminalreporter.write_line(f"{min(tests)}{others}\n  {on_one_line(text)}")
 
 
 def _rows_in(extra_info: dict[str, Any]) -> list[dict[str, Any]]:

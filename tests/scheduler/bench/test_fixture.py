@@ -72,11 +72,20 @@ def test_objects_of_a_plugins_own_kind_reach_it(gangsched_benchmark, tmp_path, a
         ((), "CPG*", "one scheduling case"),
         ([make_node("n").obj()], None, "no pod"),
         ([make_node("n")], None, "found a NodeBuilder"),
+        (["Churn"], None, r"call gangsched_benchmark\(case='Churn'\)"),
+        (["CPGGangScheduling/20Nodes_4x2x3"], None, r"\(case='CPGGangScheduling/20Nodes_4x2x3'\)"),
+        (["Churn.yaml"], None, "no such file"),
     ],
 )
 def test_nothing_to_measure_is_an_error(gangsched_benchmark, sources, case, says):
     with pytest.raises(GangschedError, match=says):
         gangsched_benchmark(*sources, case=case)
+
+
+def test_a_file_may_have_the_name_of_a_case(gangsched_benchmark, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "Churn").write_text("{apiVersion: v1, kind: Node, metadata: {name: a}, status: {capacity: {pods: 1}}}")
+    assert gangsched_benchmark("Churn", make_pod("p").obj()).bindings == {"default/p": "a"}
 
 
 def test_a_stopped_round_warns_and_knows_how_far_it_came(gangsched_benchmark):

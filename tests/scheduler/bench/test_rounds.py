@@ -127,6 +127,12 @@ def test_the_rounds_are_those_of_the_call_or_else_the_marker_or_else_the_flag(re
     assert asked == [rounds]
 
 
+def test_groups_of_one_pod_have_the_rate_of_their_pods():
+    outcomes, benchmark = (Outcome(1, seconds, 1, groups_per_second=1 / seconds) for seconds in (1, 3)), Benchmark()
+    benchmark_trials(benchmark, lambda: SimpleNamespace(run=lambda _: next(outcomes)), 2, 10)
+    assert benchmark.extra_info["groups_per_second"] == pytest.approx(1e6 / benchmark.extra_info["us_per_pod"])
+
+
 def test_the_percentiles_cover_the_cycles_of_all_timed_rounds():
     rounds = [range(50), range(50, 101), [9999]]
     outcomes = (Outcome(1, 1, 1, cycle_seconds=[us / 1e6 for us in each]) for each in rounds)

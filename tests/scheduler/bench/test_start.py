@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from gangsched import GangschedError, GangschedWarning, engine_at
+from gangsched.config.policies import POLICIES
 from gangsched_framework.durations import SECOND
 from gangsched_framework.testing import make_pod, make_pod_group, make_pods
 
@@ -75,6 +76,17 @@ def test_an_hour_without_an_attempt_has_a_time_but_no_rates(gangsched_benchmark,
         result = gangsched_benchmark(an_hour, start=engine_at(ROWS, 100, "5x8gpu", quiet=True), rounds=2)
     assert result.pods == 0
     assert benchmark.extra_info == {"pods": 0, "complete": True}
+
+
+@pytest.mark.quick(every=4)
+@pytest.mark.filterwarnings("ignore:The engine tried no pod")
+@pytest.mark.parametrize("policy", POLICIES)
+def test_an_arrival_that_must_wait_has_a_time(gangsched_benchmark, benchmark, policy):
+    benchmark.disabled, start = True, busy(policy=policy)
+    late = make_pod("late").requests(gpu=8).annotation("gangsched.dev/duration", "1h").obj()
+    result = gangsched_benchmark(late, start=start)
+    assert (result.complete, result.bindings) == (True, start.bindings)
+    assert ("us_per_pod" in benchmark.extra_info) == (result.pods > 0)
 
 
 def test_the_limit_stops_a_function(gangsched_benchmark):
