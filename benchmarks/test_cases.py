@@ -1,4 +1,4 @@
-"""Every built-in case under pytest-benchmark. Each round builds its cluster anew before the clock starts."""
+"""Every built-in case under pytest-benchmark. They take long, so name this file or choose some with ``-k``."""
 
 from __future__ import annotations
 
