@@ -10,7 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from gangsched import Engine, InputError
+from tests.budget import in_ci
 from tests.conformance.answers import look_up
+from tests.grove_manifests import nodes
 from tests.scheduler.cli.command import gangsched
 
 HERE = Path(__file__).parent
@@ -93,3 +96,38 @@ def test_a_stored_file_opens(case):
     said = (result.stdout + result.stderr).lower()
     assert [words for words in case.get("contains", []) if words not in said] == []
     assert [words for words in case.get("lacks", []) if words in said] == []
+
+
+def scaled_up(value):
+    """The manifest with one more in each ``replicas`` that no partition depends on."""
+    if isinstance(value, dict) and "partitionPolicy" not in value:
+        return {key: item + 1 if key == "replicas" else scaled_up(item) for key, item in value.items()}
+    return list(map(scaled_up, value)) if isinstance(value, list) else value
+
+
+CHECKPOINTS = sorted(HERE.glob("*/*/stored/[A-Z]*.json.gz"))
+
+
+@pytest.mark.parametrize(
+    "file",
+    [file if file.name.startswith(("HeldByGrove", "Workloads")) else in_ci(file) for file in CHECKPOINTS],
+    ids=lambda file: f"{file.parts[-4]}/{file.name}",
+)
+def test_the_workloads_of_a_checkpoint_can_be_applied_again_and_scaled(file):
+    try:
+        untouched = Engine.load(file)
+    except InputError as error:
+        if "plugins=" in str(error):
+            pytest.skip("only the case's own program has its plugins")
+        raise
+    manifests = [each.manifest for each in untouched.api_server.workloads.applied.values() if each.manifest]
+    same, scaled = untouched.fork(), untouched.fork()
+    same.apply(manifests)
+    scaled.apply(scaled_up(manifests))
+    for engine in (untouched, same, scaled):
+        engine.apply(nodes(0, 0, 24))
+        engine.run_until(engine.now + 20 * 10**9)
+    assert same.bindings == untouched.bindings
+    assert len(scaled.bindings) >= len(untouched.bindings)
+    if any(each["kind"] in ("PodCliqueSet", "DynamoGraphDeployment") for each in manifests):
+        assert len(untouched.bindings) < len(scaled.bindings) == len(scaled.cluster.pods)

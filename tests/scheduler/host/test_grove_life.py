@@ -123,6 +123,32 @@ def test_the_priority_without_a_class(class_name, default, priority, is_warned):
     assert warned(engine, f"PriorityClass {class_name} is not in the input", "evictions may differ") == is_warned
 
 
+def priorities(engine):
+    return {each.priority for each in (*engine.cluster.pods.values(), *engine.cluster.groups.values())}
+
+
+@pytest.mark.parametrize(
+    ("options", "at_start"), [({"priorityClassName": "late"}, 50), ({}, 50), ({"scheduler": "default-scheduler"}, 0)]
+)
+def test_a_set_keeps_its_priority_until_it_names_another_class(options, at_start):
+    engine = ran(*nodes(3), *CLASSES, scaled_set(2, **options), operator_gangs="always")
+    started = {pod.uid for pod in engine.cluster.pods.values()}
+    late = {**priority_class("late", 70), "globalDefault": True, "preemptionPolicy": "Never"}
+    engine.apply(late, scaled_set(3, **options), *nodes(0, 3))
+    engine.run()
+    assert (len(engine.bindings), priorities(engine)) == (7, {at_start})
+    assert started < {pod.uid for pod in engine.cluster.pods.values()}
+    engine.apply(scaled_set(3, **options | {"priorityClassName": "p99"}))
+    engine.run()
+    assert (len(engine.bindings), priorities(engine)) == (7, {99})
+
+
+def test_a_set_that_moves_to_kai_gets_the_priority_of_kai():
+    engine = ran(*nodes(2), service("s", scheduler="default-scheduler"), operator_gangs="always")
+    engine.apply(service("s"))
+    assert priorities(engine) == {50}
+
+
 def test_only_a_tree_for_kai_may_name_a_missing_class():
     assert bound(ran(*nodes(1), clique_set(clique("w", priorityClassName="absent")))) == {"s-0-w": 1}
     with pytest.raises(InputError, match=r"template\.priorityClassName"):

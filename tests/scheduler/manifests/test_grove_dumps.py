@@ -159,3 +159,13 @@ def test_a_pod_keeps_its_podgroup_of_volcano():
     real = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "PodGroup", "metadata": {"name": "s-0"}}
     engine = ran(*nodes(2), *objects, from_server({**real, "spec": {"minMember": 3}}))
     assert ([each.uid for each in engine.cluster.groups.values()], running(engine)) == (["uid-s-0"], 3)
+
+
+@pytest.mark.parametrize(("old", "new", "priority"), [("", "", 50), ("train", "train", 50), ("", "train", 70)])
+def test_a_dumped_set_can_be_scaled_after_a_class_has_arrived(old, new, priority):
+    engine = ran(*nodes(3), *dump(["a0", "a0", "a1", "", ""], priorityClassName=old))
+    late = {**priority_class("train", 70), "globalDefault": True}
+    engine.apply(late, scaled_set(3, priorityClassName=new), *nodes(0, 3))
+    engine.run()
+    assert running(engine) == 7
+    assert {each.priority for each in (*engine.cluster.pods.values(), *engine.cluster.groups.values())} == {priority}

@@ -17,7 +17,7 @@ from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang
 from gangsched.manifests.workloads.grove import BASE_GANG, CLIQUE, GANG, GROUP_INDEX, PART_OF, SCALING_GROUP, SET_INDEX
 from gangsched.manifests.workloads.grove.model import Clique, CliqueSet, Constraint
-from gangsched.manifests.workloads.grove.priority import class_under_kai
+from gangsched.manifests.workloads.grove.priority import class_at_start, class_under_kai
 from gangsched.manifests.workloads.grove.topology import topology_keys
 from gangsched.manifests.workloads.idle_fields import ROLLOUT_AT_ONCE
 from gangsched.manifests.workloads.trees import Tree, as_tree
@@ -68,10 +68,11 @@ def _as_trees(
     for gang in gangs:
         root, *rest = as_tree(workload, gang, "" if of_kai else name, clique_set.priority_path)
         objects += [evolve(root, annotations={**root.annotations, **queue}) if isinstance(root, Group) else root, *rest]
-    if of_kai is None:
+    chosen = class_at_start(workload, clique_set) or of_kai
+    if chosen is None:
         return objects
     return [
-        evolve(obj, priority=of_kai.value, priority_class_name=of_kai.name, preemption_policy=of_kai.preemption_policy)
+        evolve(obj, priority=chosen.value, priority_class_name=chosen.name, preemption_policy=chosen.preemption_policy)
         for obj in objects
         if isinstance(obj, Pod | Group)
     ]
