@@ -206,3 +206,22 @@ def test_a_job_without_an_owner_ignores_a_workload_of_two_templates():
 def test_a_bad_workload_or_reference_is_refused_with_its_field(bad, message):
     with pytest.raises(GangschedError, match=message):
         run([bad, manifest("batch/v1", "Job", "train", spec=job_spec(1))])
+
+
+def test_the_new_fields_of_1_38_are_accepted_in_hand_written_files():
+    seccomp = {"type": "OCI", "oci": {"ref": "example.com/profile", "baseProfile": {"type": "RuntimeDefault"}}}
+    security = {"cgroupOptions": {"mountMode": "Writable"}, "seccompProfile": seccomp}
+    main = {"name": "main", "image": "app", "hostCgroupNamespace": False, "securityContext": security}
+    spec = {"containers": [main], "podNetwork": "Isolated", "securityContext": {"seccompProfile": seccomp}}
+    status = {
+        "extraNodeAllocatableResources": [{"containerName": "main", "requests": {"cpu": "1"}}],
+        "volumeStatuses": [{"name": "data", "healthStatus": {"healthConditions": []}}],
+    }
+    has = {"allocatable": {"cpu": 1, "pods": 1}, "runtimeHandlers": [{"features": {"cgroupNamespaces": True}}]}
+    engine = Engine()
+    engine.apply(
+        {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}, "status": has},
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec, "status": status},
+    )
+    engine.run()
+    assert (engine.bindings, engine.warnings) == ({"default/p": "n"}, [])
