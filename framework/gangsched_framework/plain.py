@@ -12,6 +12,8 @@ from typing import Any
 import numpy as np
 
 from gangsched_framework.client_models import is_client_model, wire_fields
+from gangsched_framework.durations import timedelta_as_text
+from gangsched_framework.errors import is_timedelta
 
 _MAX_DEPTH = 40
 """No manifest or configuration has a field this deep. The limit ends the walk of a value that contains itself."""
@@ -29,19 +31,21 @@ def plain_document(document: object) -> Any:
     """A copy of a manifest or configuration written in Python, made of dicts, lists and Python scalars."""
     copies: dict[int, tuple[object, Any]] = {}  # YAML aliases repeat one value, so each is copied once
 
-    def copy(value: Any, depth: int) -> Any:
+    def copy(value: Any, depth: int, field: object = "") -> Any:
         if type(value) is str or depth > _MAX_DEPTH:
             return value
         if id(value) in copies:
             return copies[id(value)][1]
         if isinstance(value, Mapping):
-            made: Any = {plain_scalar(key): copy(item, depth + 1) for key, item in value.items()}
+            made: Any = {plain_scalar(key): copy(item, depth + 1, key) for key, item in value.items()}
         elif isinstance(value, list | tuple) or (isinstance(value, np.ndarray) and value.ndim):
             made = [copy(item, depth + 1) for item in value]
         elif isinstance(value, int | float | None):
             return plain_scalar(value)
         elif is_client_model(value):
             made = {name: copy(item, depth + 1) for name, item in wire_fields(value).items()}
+        elif is_timedelta(value) and str(field).startswith("gangsched.dev/"):  # an annotation is text
+            return timedelta_as_text(value)
         else:
             return _timestamp(value) if isinstance(value, datetime) else plain_scalar(value)
         copies[id(value)] = value, made

@@ -204,13 +204,13 @@ def test_a_mistake_in_entitlements_names_the_plugin(mistake):
         engine.run()
 
 
-@pytest.mark.parametrize("half_life", ["0s", "7d", 24, timedelta(0), timedelta(hours=-1)])
+@pytest.mark.parametrize("half_life", ["0s", "7w", 24, timedelta(0), timedelta(hours=-1)])
 def test_a_bad_half_life_is_refused(half_life):
     class Bad(LeastGpuTime):
         def __init__(self, args, handle):
             handle.past_use(half_life)
 
-    with pytest.raises(GangschedError, match=r'found the half-life .* such as "24h" or a timedelta; .* as .168h'):
+    with pytest.raises(GangschedError, match=r'found the half-life .* such as "24h" or a timedelta'):
         cluster(Bad)
 
 

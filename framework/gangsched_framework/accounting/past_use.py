@@ -105,7 +105,6 @@ def half_life_in_nanoseconds(given: str | timedelta | None) -> int | None:
             nanoseconds = parse_duration(given)
     if not nanoseconds:
         raise ConfigurationError(
-            f'past_use: found the half-life {given!r}, but expected a time above 0, such as "24h" or a timedelta; '
-            'the largest unit is the hour, so write 7 days as "168h"'
+            f'past_use: found the half-life {given!r}, but expected a time above 0, such as "24h" or a timedelta'
         )
     return nanoseconds

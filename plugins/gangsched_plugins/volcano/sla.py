@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any, ClassVar
 
-from gangsched_framework.durations import parse_duration
+from gangsched_framework.durations import parse_go_duration
 from gangsched_framework.volcano import ABSTAIN, PERMIT, JobInfo, Session, Vote
 from gangsched_plugins.volcano.base import InTreePlugin
 
@@ -43,6 +43,6 @@ class Sla(InTreePlugin):
 def _nanoseconds(text: str) -> int:
     """Parse a duration. A malformed one gives 0, because Volcano treats it as absent."""
     try:
-        return parse_duration(text)
+        return parse_go_duration(text)
     except ValueError:
         return 0

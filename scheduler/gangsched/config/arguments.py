@@ -286,7 +286,7 @@ def _half_life_problems(args: Args) -> Iterator[Problem]:
         if "halfLife" in args and not parse_duration(args["halfLife"]):
             yield invalid(("halfLife",), args["halfLife"], "the half-life must be longer than zero")
     except ValueError:
-        yield invalid(("halfLife",), args["halfLife"], "the value is not a duration such as 30m or 168h")
+        yield invalid(("halfLife",), args["halfLife"], "the value is not a duration such as 30m or 7d")
 
 
 def _reclaim_problems(args: Args) -> Iterator[Problem]:

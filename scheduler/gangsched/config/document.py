@@ -18,6 +18,7 @@ from gangsched.documents.kueue_configuration import is_kueue_configuration
 from gangsched.documents.strict_yaml import parse
 from gangsched.documents.yaml_lines import ValuePath, line_of
 from gangsched.engine.model.settings import Retry
+from gangsched_framework.durations import timedelta_as_text
 from gangsched_framework.errors import InputError
 from gangsched_framework.profile import POINTS
 from gangsched_framework.registry import Registry
@@ -231,6 +232,8 @@ def _plugin_args(item: Mapping[str, Any], path: ValuePath, source: Source, regis
     name, args = item.get("name", ""), item.get("args", {})
     here = (*path, "args")
     arguments = arguments_of(name, registry)
+    if arguments is not None:
+        args = {key: timedelta_as_text(value) for key, value in args.items()}
     if arguments is None or arguments.only_warns:
         return PluginArgs(name, args, path)
     version, kind = args.get("apiVersion") or API_VERSION, args.get("kind") or f"{name}Args"

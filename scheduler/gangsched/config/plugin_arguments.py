@@ -14,6 +14,7 @@ from gangsched.config.model import SchedulerConfig
 from gangsched.config.problems import Problem
 from gangsched.config.schema import read
 from gangsched.documents.errors import describe
+from gangsched_framework.durations import timedelta_as_text
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line
 from gangsched_framework.plain import plain_document
 from gangsched_framework.registry import Registry
@@ -65,7 +66,7 @@ def _by_full_name(given: Mapping[str, Any]) -> dict[str, Any]:
 
 def _as_json(name: str, value: object) -> str:
     try:
-        return json.dumps(plain_document(value))
+        return json.dumps(plain_document(timedelta_as_text(value)))
     except (TypeError, ValueError):
         raise _error(
             f"{name} is a {type(value).__name__}; give a JSON value, or pass the plugin as an instance"

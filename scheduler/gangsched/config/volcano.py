@@ -10,7 +10,7 @@ from typing import Any
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
 from gangsched.documents.errors import is_near_miss, printable
 from gangsched.documents.yaml_lines import ValuePath
-from gangsched_framework.durations import parse_duration
+from gangsched_framework.durations import parse_go_duration
 from gangsched_framework.errors import did_you_mean
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import ACTIONS, GANG_ARGUMENTS, PluginOption, VolcanoConfig
@@ -253,7 +253,7 @@ def _converted(key: str, value: Any, kind: type) -> Any:
         return None
     if key.endswith("-time"):
         try:
-            parse_duration(str(value))
+            parse_go_duration(str(value))
         except ValueError:
             return None
     return value

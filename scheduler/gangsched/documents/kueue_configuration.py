@@ -8,7 +8,7 @@ from typing import Any
 from attrs import frozen
 
 from gangsched.documents.errors import describe, found, is_near_miss, not_one_of, printable
-from gangsched_framework.durations import SECOND, parse_duration
+from gangsched_framework.durations import SECOND, parse_go_duration
 
 CONFIG_API = "config.kueue.x-k8s.io/"
 FINAL_SHARE, INITIAL_SHARE = "LessThanOrEqualToFinalShare", "LessThanInitialShare"
@@ -95,7 +95,7 @@ def _strategies(document: Mapping[str, Any]) -> tuple[str, ...]:
 def _duration(document: Mapping[str, Any], path: str) -> int | None:
     text = _value(document, path, str)
     try:
-        return None if text is None else parse_duration(text)
+        return None if text is None else parse_go_duration(text)
     except ValueError:
         raise found(describe(text), "a duration such as 10m", *path.split(".")) from None
 

@@ -27,7 +27,7 @@ from gangsched.replay.playing.player import Player
 from gangsched.traces.cluster import by_model
 from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
-from gangsched.traces.times import parse_seconds, parse_span
+from gangsched.traces.times import parse_duration, parse_seconds
 from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import InputError, is_timedelta, on_one_line
 from gangsched_framework.objects import Pool, Queue
@@ -632,6 +632,6 @@ def nanoseconds(time: Time, name: str) -> int:
     """Seconds, a timedelta or a duration such as ``1d12h``. Raises InputError about the argument ``name``."""
     text = str(np.timedelta64(cast(timedelta, time)) / np.timedelta64(1, "s") if is_timedelta(time) else time)
     try:
-        return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
+        return parse_duration(text) if text[-1:].isalpha() else parse_seconds(text)
     except ValueError as problem:
         raise found(repr(time), f"seconds or a duration such as 1d12h ({problem})", name) from None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from decimal import Decimal, InvalidOperation
 
 from gangsched_framework.durations import LATEST as LATEST
@@ -14,9 +13,6 @@ from gangsched_framework.durations import SECOND as SECOND
 from gangsched_framework.durations import parse_duration as parse_duration
 
 DAY = 86_400 * SECOND
-
-_DAYS = re.compile(r"([0-9]{1,9})d ?")
-_GAP = re.compile(r"(?<=[a-z]) (?=[0-9.])")
 
 
 def parse_seconds(text: str) -> int:
@@ -34,19 +30,6 @@ def parse_seconds(text: str) -> int:
     if not amount.is_finite():
         raise ValueError("not a finite number")
     return to_nanoseconds(amount, SECOND)
-
-
-def parse_span(text: str) -> int:
-    """``parse_duration`` that also takes days and spaces, as our reports show durations: ``1d12h``, ``2d 13h``."""
-    days = _DAYS.match(text)
-    rest = _GAP.sub("", text[days.end() :] if days else text)
-    try:
-        total = (int(days[1]) * DAY if days else 0) + (parse_duration(rest) if rest or not days else 0)
-    except ValueError as problem:
-        raise ValueError(str(problem).replace("units h,", "units d, h,")) from None
-    if total > LATEST:
-        raise ValueError(f"longer than {LATEST // SECOND} s")
-    return total
 
 
 def seconds(nanoseconds: int) -> int | float:

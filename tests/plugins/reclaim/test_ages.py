@@ -209,7 +209,7 @@ def test_an_age_can_be_part_of_a_compared_policy(tmp_path):
         ({"minRuntime": "8h", "spareAfter": "480m"}, "it must be shorter than spareAfter (480m)"),
         ({"minRuntime": "9h", "spareAfter": "8h"}, "it must be shorter than spareAfter (8h)"),
         ({"minRuntime": "-1m"}, "not a duration such as 30m or 8h"),
-        ({"spareAfter": "2d"}, "not a duration such as 30m or 8h"),
+        ({"spareAfter": "2w"}, "not a duration such as 30m or 8h"),
         ({"spareAfter": 600}, "spareAfter"),
     ],
 )

@@ -168,7 +168,7 @@ def test_fairshare_forgets_with_its_half_life():
 @pytest.mark.parametrize(
     "config, text",
     [
-        (arguments("DecayedUsage", halfLife="7 days"), "not a duration such as"),
+        (arguments("DecayedUsage", halfLife="a week"), "not a duration such as"),
         (arguments("DecayedUsage", halfLife="0s"), "longer than zero"),
         (arguments("EasyBackfill", shortestfirst=True), "shortestFirst"),
     ],

@@ -111,7 +111,7 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "a deletion of a number": (line(t=2, delete={"kind": "Pod", "name": 3}), "delete.name: found number 3"),
     "a deletion of an empty name": (line(t=2, delete={"kind": "Pod", "name": ""}), "delete.name: found empty text"),
     "a deletion with an unknown key": (line(t=2, delete={"kind": "Pod", "nam": "a"}), "delete.nam: found an unknown"),
-    "a bad duration": (add(2, pod("b", duration="5 minutes")), '["gangsched.dev/duration"]: found text "5 minutes"'),
+    "a bad duration": (add(2, pod("b", duration="5 moments")), '["gangsched.dev/duration"]: found text "5 moments"'),
     "a negative duration": (add(2, pod("b", duration="-5s")), '["gangsched.dev/duration"]: found text "-5s"'),
     "a duration without a unit": (add(2, pod("b", duration="300")), '["gangsched.dev/duration"]: found text "300"'),
     "an endless duration": (add(2, pod("b", duration="999999999999h")), '["gangsched.dev/duration"]: found text'),

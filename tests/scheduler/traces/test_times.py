@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gangsched.documents.columns import duration
-from gangsched.traces.times import LATEST, parse_duration, parse_seconds, parse_span, seconds
+from gangsched.traces.times import LATEST, parse_duration, parse_seconds, seconds
 
 SECONDS = {
     "a whole number": ("12", 12_000_000_000),
@@ -59,9 +59,7 @@ def test_durations_are_read_as_kubernetes_does(text: str, want: int) -> None:
     assert parse_duration(text) == want
 
 
-@pytest.mark.parametrize(
-    "text", ["", "300", "s", "-3s", "3 s", "3d", "1s2", "1e3s", "NaNs", "9" * 70 + "s", "99999999999s"]
-)
+@pytest.mark.parametrize("text", ["", "300", "s", "-3s", "1s2", "1e3s", "NaNs", "9" * 70 + "s", "99999999999s"])
 def test_what_is_no_duration_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match=r"numbers with units|beyond|more than"):
         parse_duration(text)
@@ -79,18 +77,20 @@ SPANS = {
 
 @pytest.mark.parametrize("text, want", SPANS.values(), ids=SPANS)
 def test_spans_are_read_as_reports_show_them(text: str, want: int) -> None:
-    assert parse_span(text) == want
+    assert parse_duration(text) == want
 
 
 @given(st.integers(1, 10**7))
 def test_what_a_report_shows_is_read_back_to_its_two_largest_units(whole: int) -> None:
-    assert duration(parse_span(duration(whole * 10**9))) == duration(whole * 10**9)
+    assert duration(parse_duration(duration(whole * 10**9))) == duration(whole * 10**9)
 
 
-@pytest.mark.parametrize("text", ["", "d", "1h2d", "1.5d", "1 d", "1d  2h", "1d h", "200000d", "9" * 10 + "d"])
+@pytest.mark.parametrize(
+    "text", ["", "d", "1w", "1 month", "1,5d", "1d12", "1d  2h", "1d h", "200000d", "9" * 10 + "d"]
+)
 def test_what_is_no_span_is_refused(text: str) -> None:
-    with pytest.raises(ValueError, match=r"numbers with units|longer than"):
-        parse_span(text)
+    with pytest.raises(ValueError, match=r"numbers with units|beyond"):
+        parse_duration(text)
 
 
 @given(st.integers(0, LATEST))

@@ -18,8 +18,8 @@ from gangsched.host.controller import Gate, Obstacle
 from gangsched.host.server.sources import Source
 from gangsched.host.user_controllers.contract import Controller
 from gangsched.host.view import ClusterView
-from gangsched_framework.durations import SECOND
-from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, is_timedelta, on_one_line, whole
+from gangsched_framework.durations import time_argument
+from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, on_one_line
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 from gangsched_framework.registry import INSTANCE
 from gangsched_framework.runtime.guards import CONTRACT
@@ -215,12 +215,9 @@ class _Client:
         current = (core.pod(pod.key) for pod in pods)
         core.activate([pod for pod in current if pod is not None and not pod.node_name])
 
-    def requeue_after(self, seconds: int | timedelta) -> None:
+    def requeue_after(self, seconds: int | str | timedelta) -> None:
         self._require_open("requeue_after")
-        if is_timedelta(seconds):
-            delay = whole("requeue_after", seconds, "nanoseconds")
-        else:
-            delay = whole("requeue_after", seconds, "seconds") * SECOND
+        delay = time_argument("requeue_after", seconds, "seconds")
         if not delay:
             raise GangschedError("requeue_after: found 0, but expected a time above 0")
         self._controller.set_timer(self.now + delay)

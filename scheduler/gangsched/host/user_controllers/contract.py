@@ -46,7 +46,7 @@ class Client(Protocol):
         """
         ...
 
-    def requeue_after(self, seconds: int | timedelta) -> None:
+    def requeue_after(self, seconds: int | str | timedelta) -> None:
         """Schedule another call of ``reconcile`` after this time.
 
         If you set several timers, only the earliest is kept.

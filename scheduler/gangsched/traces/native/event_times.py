@@ -7,7 +7,7 @@ import re
 from gangsched.documents.errors import describe, found
 from gangsched.manifests.reading.times import epoch_nanoseconds
 from gangsched.traces.native.json_lines import WrittenFloat
-from gangsched.traces.times import LATEST, SECOND, parse_seconds, parse_span
+from gangsched.traces.times import LATEST, SECOND, parse_duration, parse_seconds
 from gangsched_framework.errors import InputError
 
 _EXPECTED = "a number of seconds, a duration such as 90s, or a date"
@@ -52,8 +52,8 @@ def _duration(text: str, start: str) -> int:
         raise ValueError("this may be a time of day, or the time since the header's start")
     for pattern in _WRITTEN_TIMEDELTAS:
         if parts := pattern.fullmatch(text):
-            return parse_span("{}d{}h{}m{}s".format(*parts.groups("0")))
-    return parse_span(text) if text[-1:].isalpha() else parse_seconds(text)
+            return parse_duration("{}d{}h{}m{}s".format(*parts.groups("0")))
+    return parse_duration(text) if text[-1:].isalpha() else parse_seconds(text)
 
 
 def _time_of_date(date: re.Match[str], start: str) -> int:

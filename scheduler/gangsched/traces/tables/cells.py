@@ -10,20 +10,11 @@ from math import ceil
 
 from attrs import define
 
-from gangsched.traces.times import DAY, LATEST, SECOND, parse_span
+from gangsched.traces.times import DAY, LATEST, SECOND, parse_duration
+from gangsched_framework.durations import OWN_UNITS, duration_parts
+from gangsched_framework.durations import TIME_UNITS as TIME_UNITS
 
 Number = int | Fraction
-
-TIME_UNITS = {
-    **dict.fromkeys(("ns", "nanoseconds"), 1),
-    **dict.fromkeys(("us", "microseconds"), 1000),
-    **dict.fromkeys(("ms", "millis", "milliseconds"), 10**6),
-    **dict.fromkeys(("s", "sec", "secs", "seconds"), SECOND),
-    **dict.fromkeys(("m", "min", "mins", "minutes"), 60 * SECOND),
-    **dict.fromkeys(("h", "hr", "hrs", "hours"), 3600 * SECOND),
-    **dict.fromkeys(("d", "days"), DAY),
-}
-"""Nanoseconds per unit."""
 
 CPU_UNITS = {"cores": 1000, "m": 1, "milli": 1, "millicores": 1}
 
@@ -46,6 +37,7 @@ _DECIMALS = re.compile(r"(\d+)\.(\d*?)0*", re.ASCII)
 _GROUPED = re.compile(r"[-+]?[1-9]\d{0,2}([, '’\xa0\u202f])\d{3}(\1\d{3})*(\.\d*)?", re.ASCII)
 _SWAP_MARKS = str.maketrans(".,", ",.")
 _WITH_UNIT = re.compile(r"(.*[0-9]) ?([A-Za-z]+)")
+_DOTTED = re.compile(r"[0-9]*\.[0-9]+ ?[A-Za-z]+")
 _CLOCK = re.compile(r"(?:(\d+)(?:-| days?,? ))?(\d+):([0-5]\d):([0-5]\d(?:[.,]\d+)?)", re.ASCII)
 _ISO_SPAN = re.compile(r"P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?", re.ASCII)
 _DATE = re.compile(r"(\d{1,4}|[A-Za-z]{3,9})([-/. ])(\d\d?|[A-Za-z]{3,9}),?\2(\d{1,4})(?:,?[ T]+(.*))?", re.ASCII)
@@ -150,9 +142,11 @@ class Notation:
             if len(text) <= _LONGEST and (span := _ISO_SPAN.fullmatch(text)):
                 parts = zip(span.groups("0"), "dhms", strict=True)
                 return round(_within(sum(Fraction(part) * TIME_UNITS[name] for part, name in parts), LATEST))
-            with suppress(ValueError):
-                return parse_span(text)
-        return round(self._scaled(text, TIME_UNITS, unit or SECOND, LATEST))
+            # In "1.500 min", the table's notation decides what the point means. In Go's "1.500m", it is decimal.
+            if not _DOTTED.fullmatch(text) or duration_parts(text):
+                with suppress(ValueError):
+                    return parse_duration(text)
+        return round(self._scaled(text, OWN_UNITS, unit or SECOND, LATEST))
 
     def moment(self, text: str, unit: int | None) -> int:
         """Nanoseconds since the start of the trace or, for dates and Unix times, since 1970."""

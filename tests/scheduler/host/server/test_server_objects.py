@@ -130,5 +130,5 @@ def test_it_stays_behind_them_through_failed_attempts(idle):
 )
 def test_a_duration_that_cannot_be_read_gets_one_warning(make, key):
     assert then(Engine(), make({key: "48h"})).warnings == []
-    (warning,) = then(Engine(), make({key: "2d"})).warnings
-    assert f'/default/train: the annotation {key} is ignored: found text "2d"' in warning
+    (warning,) = then(Engine(), make({key: "2w"})).warnings
+    assert f'/default/train: the annotation {key} is ignored: found text "2w"' in warning

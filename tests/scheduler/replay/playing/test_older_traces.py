@@ -154,7 +154,7 @@ CASES = {
         [("a-00000", 0, 100, None)],
         [
             't.jsonl:3: Pod/default/a-00000: metadata.annotations["gangsched.dev/time-limit"]: found text "soon", but '
-            "expected a duration such as 300s (numbers with units h, m, s, ms, us or ns) (the time limit is ignored)"
+            "expected a duration such as 300s (numbers with units d, h, m, s, ms, us or ns) (the time limit is ignored)"
         ],
     ),
 }

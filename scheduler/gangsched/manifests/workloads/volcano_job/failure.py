@@ -8,7 +8,7 @@ from typing import NamedTuple
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import items_at, text_at
 from gangsched.manifests.workloads.lost_pods import RETRIES, LostPod, Reaction, for_either_signal, list_at, number_at
-from gangsched_framework.durations import parse_duration
+from gangsched_framework.durations import parse_go_duration
 from gangsched_framework.policies import TASK_NAME
 from gangsched_framework.task_minimums import task_of
 
@@ -84,6 +84,6 @@ def _matches(policy: Raw, event: str, exit_code: int | None) -> bool:
 
 def _timeout(policy: Raw | None) -> int:
     try:
-        return parse_duration(text_at(policy, "timeout") or "0")
+        return parse_go_duration(text_at(policy, "timeout") or "0")
     except ValueError:  # a negative timeout has passed already
         return 0
