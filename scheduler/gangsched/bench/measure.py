@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import ctypes
 import gc
-import resource
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -15,6 +15,7 @@ from attrs import frozen
 
 from gangsched.bench.case import Case
 from gangsched.bench.cases import AnyCase
+from gangsched.bench.clock import CLOCK_NAME
 from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.plugin_times import PluginTime, PluginTimer
 from gangsched.bench.scheduler_perf.cases import LoadedCase
@@ -44,7 +45,7 @@ class Figures:
     pods_per_second: float
     us_per_pod: float
     cpu_us_per_pod: float
-    peak_memory_mb: float
+    peak_memory_mb: float | None
     throughputs: tuple[float, ...]
     oracle_ratio: float | None = None
     oracle_pods: int = 0
@@ -59,12 +60,13 @@ class Figures:
             "pods_per_second": round(self.pods_per_second, 1),
             "us_per_pod": round(self.us_per_pod, 3),
             "cpu_us_per_pod": round(self.cpu_us_per_pod, 3),
-            "peak_memory_mb": round(self.peak_memory_mb, 1),
+            "peak_memory_mb": None if self.peak_memory_mb is None else round(self.peak_memory_mb, 1),
             "oracle_ratio": None if self.oracle_ratio is None else round(self.oracle_ratio, 2),
             "oracle_pods": self.oracle_pods,
             "oracle_agrees": self.oracle_agrees,
             "pods": self.pods,
             "complete": self.complete,
+            "clock": CLOCK_NAME,
         }
         if self.plugins is not None:
             document["plugins"] = [row.document() for row in self.plugins]
@@ -131,15 +133,21 @@ def _run(trial: Trial, limit: float | None) -> Outcome:
 def _forget_peak() -> None:
     """Reset the process's peak memory, where the system allows it (Linux)."""
     gc.collect()
-    trim = getattr(ctypes.CDLL(None), "malloc_trim", None)  # glibc keeps freed memory, which would count as ours
-    if trim is not None:
-        trim(0)
-    if _CLEAR_REFS.exists():
+    with suppress(TypeError, OSError, AttributeError):  # Windows has no library without a name; only glibc can trim
+        ctypes.CDLL(None).malloc_trim(0)  # glibc keeps freed memory, which would count as ours
+    with suppress(OSError):
         _CLEAR_REFS.write_text("5")
 
 
-def _peak_mb() -> float:
-    """Peak of resident memory in MB, since ``_forget_peak`` where that works, else since the process began."""
+def _peak_mb() -> float | None:
+    """Peak of resident memory in MB, since ``_forget_peak`` where that works, else since the process began.
+
+    It is None on a system without the module ``resource``, such as Windows.
+    """
+    try:
+        import resource
+    except ImportError:
+        return None
     if _STATUS.exists():
         (line,) = (line for line in _STATUS.read_text().splitlines() if line.startswith("VmHWM"))
         return int(line.split()[1]) * 1024 / 1e6

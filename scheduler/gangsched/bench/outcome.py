@@ -9,6 +9,7 @@ from typing import Protocol
 
 from attrs import define, field, frozen
 
+from gangsched.bench.clock import cpu_time
 from gangsched.bench.plugin_times import PluginTimer
 
 
@@ -24,10 +25,10 @@ class Stopwatch:
     def running(self) -> Iterator[None]:
         if self.timer is not None:
             self.timer.is_on = True
-        cpu, wall = time.process_time(), time.perf_counter()
+        cpu, wall = cpu_time(), time.perf_counter()
         yield
         self.wall += time.perf_counter() - wall
-        self.cpu += time.process_time() - cpu
+        self.cpu += cpu_time() - cpu
         if self.timer is not None:
             self.timer.is_on = False
 

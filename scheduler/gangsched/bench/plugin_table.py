@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from gangsched.bench.clock import with_clock_note
 from gangsched.documents.columns import columns
 
 Row = Mapping[str, Any]
@@ -21,7 +22,7 @@ def plugin_table(rows: Sequence[Row], saved: Sequence[Row] | None = None) -> str
         return "No plugin was called while the clock ran."
     header = ("PLUGIN", "EXTENSION POINT", "CALLS", "CPU MS")
     if saved is None:
-        return columns([header, *map(_cells, rows)], right=(2, 3))
+        return with_clock_note(columns([header, *map(_cells, rows)], right=(2, 3)))
     before = {_place(row): row["cpu_seconds"] for row in saved}
 
     def growth(row: Row) -> float:
@@ -31,7 +32,7 @@ def plugin_table(rows: Sequence[Row], saved: Sequence[Row] | None = None) -> str
     for row in sorted(rows, key=growth, reverse=True):
         saved_time = f"{before[_place(row)] * 1000:,.2f}" if _place(row) in before else "-"
         lines.append((*_cells(row), saved_time, f"{growth(row) * 1000:+,.2f}"))
-    return columns(lines, right=range(2, 6))
+    return with_clock_note(columns(lines, right=range(2, 6)))
 
 
 def _place(row: Row) -> tuple[str, str]:

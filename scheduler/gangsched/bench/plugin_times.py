@@ -6,12 +6,12 @@ An engine gets timed plugins from ``PluginTimer.registry``. Any other engine has
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sized
-from time import process_time
 from typing import Any
 
 from attrs import define, evolve, field, fields, frozen
 
 from gangsched.api import Engine
+from gangsched.bench.clock import cpu_time
 from gangsched.config import SchedulerConfig
 from gangsched.engine.model.settings import Settings
 from gangsched.host.user_controllers.adapter import UserController
@@ -122,9 +122,9 @@ class PluginTimer:
         def run(*arguments: Any, **keywords: Any) -> Any:
             if not self.is_on:
                 return function(*arguments, **keywords)
-            counted_before, start = self._counted, process_time()
+            counted_before, start = self._counted, cpu_time()
             result = function(*arguments, **keywords)
-            elapsed = process_time() - start
+            elapsed = cpu_time() - start
             own = max(0.0, elapsed - (self._counted - counted_before))
             self._counted += own
             total.seconds += own

@@ -10,6 +10,7 @@ from attrs import evolve
 from gangsched.api import Engine
 from gangsched.bench.case import Case
 from gangsched.bench.cases import AnyCase, find
+from gangsched.bench.clock import with_clock_note
 from gangsched.bench.data_items import data_items
 from gangsched.bench.measure import ORACLE_WORK, Figures, measure
 from gangsched.bench.plugin_table import plugin_table
@@ -186,7 +187,7 @@ def _measured(case: AnyCase | FileCase, rounds: int, limit: float, oracle_work: 
 
 def _table(measured: Sequence[Figures]) -> str:
     rows = [("CASE", "PODS", "PODS/S", "US/POD", "CPU US/POD", "PEAK MB", "ORACLE RATIO"), *map(_row, measured)]
-    return columns(rows, right=range(1, 7))
+    return with_clock_note(columns(rows, right=range(1, 7)))
 
 
 def _row(figures: Figures) -> tuple[str, ...]:
@@ -197,6 +198,6 @@ def _row(figures: Figures) -> tuple[str, ...]:
         f"{about}{figures.pods_per_second:,.0f}",
         f"{about}{figures.us_per_pod:,.1f}",
         f"{about}{figures.cpu_us_per_pod:,.1f}",
-        f"{figures.peak_memory_mb:,.0f}",
+        "-" if figures.peak_memory_mb is None else f"{figures.peak_memory_mb:,.0f}",
         "-" if figures.oracle_ratio is None else f"{figures.oracle_ratio:,.1f}",
     )

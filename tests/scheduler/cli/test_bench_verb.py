@@ -33,6 +33,7 @@ def test_json_is_a_list_of_objects_one_a_case() -> None:
             "oracle_agrees",
             "pods",
             "complete",
+            "clock",
         ]
         assert document["pods"] == pods
         assert document["pods_per_second"] == pytest.approx(1e6 / document["us_per_pod"], rel=0.01)
