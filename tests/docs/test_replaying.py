@@ -119,8 +119,9 @@ def test_the_script_for_ci_posts_its_comment_whether_or_not_the_check_passes(wee
     Path("week.json").write_text(json.dumps(week), encoding="utf-8")
     shutil.copy("main.yaml", "today.yaml")
     shutil.copy(changed, "queues.yaml")
+    python = shlex.quote(sys.executable)
     stand_ins = f"""set -e; git() {{ cat today.yaml; }}; gh() {{ cat; }}
-        gangsched() {{ if [ $1 = dump ]; then cat week.json; else {sys.executable} -m gangsched "$@"; fi; }}"""
+        gangsched() {{ if [ $1 = dump ]; then cat week.json; else {python} -m gangsched "$@"; fi; }}"""
     script = blocks("docs/guides/compare.md#judge-a-change-of-quotas", "sh")[1].replace("--seeds 8", "-j 1")
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run(["bash", "-c", f"{stand_ins}\n{script}"], env=environment, capture_output=True, text=True)
@@ -169,7 +170,7 @@ def test_two_run_folders_are_compared():
     page = "docs/reference/comparisons.md"
     block = blocks(page, "sh")[0]
     (said,) = re.findall(r"The first difference is the node of `(.*?)`", text_of(page))
-    command = f'gangsched() {{ {sys.executable} -m gangsched "$@"; }}\n{block}'
+    command = f'gangsched() {{ {shlex.quote(sys.executable)} -m gangsched "$@"; }}\n{block}'
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
     answer = subprocess.run(["bash", "-c", command], env=environment, capture_output=True, text=True, check=True)
     assert f"pod default/{said} " in answer.stdout.splitlines()[-3]

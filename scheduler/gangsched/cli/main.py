@@ -118,7 +118,7 @@ class Gangsched(click.Group):
     def _run(self, args: Sequence[str] | None, prog_name: str | None, extra: dict[str, Any]) -> int:
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper):
-                stream.reconfigure(errors="backslashreplace")  # escape the characters that the encoding lacks
+                _set_encoding(stream)
         try:
             code = super().main(args, prog_name, **extra)
             if sys.stdout is not None:  # None: it was closed before we began (``>&-``)
@@ -145,6 +145,15 @@ class Gangsched(click.Group):
             _give_up_stdout()
             return 2
         return code if isinstance(code, int) else 0
+
+
+def _set_encoding(stream: io.TextIOWrapper) -> None:
+    """Write UTF-8 to a file or pipe, as ``--out`` does. Windows would use its code page, which makes JSON invalid.
+
+    A terminal keeps its encoding, and ``PYTHONIOENCODING`` is obeyed. A character that the encoding lacks is escaped.
+    """
+    chosen_by_user, _, _ = os.environ.get("PYTHONIOENCODING", "").partition(":")
+    stream.reconfigure(encoding=None if chosen_by_user or stream.isatty() else "utf-8", errors="backslashreplace")
 
 
 def _warn_of_repeats(command: click.Command, args: list[str], parent: click.Context) -> None:

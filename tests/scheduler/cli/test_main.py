@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import io
 import os
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -120,6 +122,22 @@ def test_a_command_does_not_import_what_it_does_not_use(args: str, unused: str) 
     assert unused not in imports
 
 
+@pytest.mark.parametrize(
+    "is_terminal, variable, written",
+    [(False, "", "é研".encode()), (True, "", b"\xe9\\u7814"), (False, "cp1252", b"\xe9\\u7814")],
+)
+def test_redirected_output_is_utf8_unless_the_user_chose_an_encoding(monkeypatch, is_terminal, variable, written):
+    monkeypatch.setenv("PYTHONIOENCODING", variable)
+    for name in ("stdout", "stderr"):
+        stream = io.TextIOWrapper(io.BytesIO(), "cp1252")
+        stream.isatty = lambda: is_terminal
+        monkeypatch.setattr(sys, name, stream)
+    with pytest.raises(SystemExit):
+        main(["é研"])
+    assert written in sys.stderr.buffer.getvalue()
+    assert sys.stdout.encoding == sys.stderr.encoding
+
+
 @pytest.mark.slow
 def test_a_terminal_that_lacks_a_sign_gets_its_escape() -> None:
     told = started("run", "-f", "examples/walkthrough", "--trace", PYTHONIOENCODING="latin-1")
@@ -130,7 +148,7 @@ def test_a_terminal_that_lacks_a_sign_gets_its_escape() -> None:
 @pytest.mark.quick(every=2)
 @pytest.mark.parametrize("args", first(2, ["run -f -", "replay -", "explain pod/a -f -", "top jobs -f -"]))
 def test_a_closed_standard_input_is_an_error_in_one_line(args: str) -> None:
-    command = f"{sys.executable} -m gangsched {args} <&-"
+    command = f"{shlex.quote(sys.executable)} -m gangsched {args} <&-"
     answer = subprocess.run(command, shell=True, capture_output=True, text=True, check=False, cwd=ROOT)
     assert (answer.returncode, answer.stdout) == (2, "")
     assert answer.stderr == "<stdin>: standard input cannot be read: it is closed\n"
@@ -139,7 +157,7 @@ def test_a_closed_standard_input_is_an_error_in_one_line(args: str) -> None:
 @pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="there is no /dev/full")
 def test_output_that_cannot_be_written_is_an_error_in_one_line() -> None:
-    command = f"{sys.executable} -m gangsched config view > /dev/full"
+    command = f"{shlex.quote(sys.executable)} -m gangsched config view > /dev/full"
     answer = subprocess.run(command, shell=True, capture_output=True, text=True, check=False, cwd=ROOT)
     assert (answer.returncode, answer.stderr) == (2, "gangsched: No space left on device\n")
 
@@ -168,7 +186,7 @@ def test_of_an_endless_line_the_beginning_and_the_end_are_told(tmp_path: Path) -
 @pytest.mark.quick(every=2)
 @pytest.mark.parametrize("args, code", [("run -f examples/walkthrough", 1), ("run -f missing.yaml", 2)])
 def test_a_closed_stdout_keeps_the_exit_code_and_shows_no_traceback(args: str, code: int) -> None:
-    command = f"{sys.executable} -m gangsched {args} >&-"
+    command = f"{shlex.quote(sys.executable)} -m gangsched {args} >&-"
     answer = subprocess.run(command, shell=True, stderr=subprocess.PIPE, text=True, check=False, cwd=ROOT)
     assert answer.returncode == code
     assert "Traceback" not in answer.stderr
