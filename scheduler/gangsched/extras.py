@@ -26,5 +26,15 @@ def missing_extra(feature: str, extra: str) -> GangschedError:
         requirements = []
     marker = re.compile(rf"""extra == ['"]{extra}['"]""")
     packages = [line.partition(";")[0].strip() for line in requirements if marker.search(line)]
-    command = shlex.join([sys.executable, "-m", "pip", "install", *(packages or [f".[{extra}]"])])
+    command = _pip_install(packages or [f".[{extra}]"])
     return GangschedError(f'{feature} needs the "{extra}" extra. Install it with: {command}')
+
+
+def _pip_install(packages: list[str]) -> str:
+    """Return the command that installs ``packages`` into this Python, quoted for the system's shells."""
+    if sys.platform == "win32":
+        arguments = "-m pip install " + " ".join(f'"{package}"' for package in packages)
+        if re.fullmatch(r"[\w:\\.~-]+", sys.executable):
+            return f"{sys.executable} {arguments}"
+        return f'"{sys.executable}" {arguments} (in PowerShell, put & before it)'
+    return shlex.join([sys.executable, "-m", "pip", "install", *packages])

@@ -2,7 +2,11 @@
 
 import shlex
 import sys
+from types import SimpleNamespace
 
+import pytest
+
+from gangsched import extras
 from gangsched.extras import missing_extra
 
 
@@ -10,3 +14,18 @@ def test_the_hint_installs_the_packages_of_the_extra_into_this_python():
     sentence, _, command = str(missing_extra("the builder", "builder")).partition(": ")
     assert sentence == 'the builder needs the "builder" extra. Install it with'
     assert shlex.split(command) == [sys.executable, "-m", "pip", "install", "starlette>=0.40", "uvicorn>=0.30"]
+
+
+@pytest.mark.parametrize(
+    "python, command",
+    [
+        (r"C:\env\python.exe", r'C:\env\python.exe -m pip install "matplotlib>=3.8"'),
+        (
+            r"C:\a b\py.exe",
+            r'"C:\a b\py.exe" -m pip install "matplotlib>=3.8" (in PowerShell, put & before it)',
+        ),
+    ],
+)
+def test_the_hint_has_the_quotes_of_windows(monkeypatch, python, command):
+    monkeypatch.setattr(extras, "sys", SimpleNamespace(platform="win32", executable=python))
+    assert str(missing_extra("--report", "report")).endswith(f"with: {command}")

@@ -8,6 +8,8 @@ import os
 import sys
 import traceback
 from collections.abc import Iterable
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import module_from_spec
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -122,7 +124,8 @@ def _run_file(path: Path) -> ModuleType:
     # Name the module by a hash, so that a user's queue.py does not replace the standard library's module.
     name = f"gangsched_plugin_{hashlib.sha256(bytes(path) + text).hexdigest()[:16]}"
     if name not in sys.modules:
-        module = sys.modules[name] = ModuleType(name)
+        spec = ModuleSpec(name, SourceFileLoader(name, str(path)), origin=str(path))
+        module = sys.modules[name] = module_from_spec(spec)
         module.__file__ = str(path)
         if str(path.parent) not in sys.path:
             sys.path.append(str(path.parent))  # like a script, it may import the files next to it

@@ -182,3 +182,9 @@ def test_events_that_are_given_as_a_list_and_not_by_a_method_are_refused():
 
     with pytest.raises(ConfigurationError, match='plugin "Listed": events_to_register is a tuple; make it a method'):
         Engine(plugins=[Listed])
+
+
+def test_the_module_of_a_plugin_file_has_a_loader(tmp_path):
+    """Without one, Python 3.15 adds a DeprecationWarning to each traceback through the file."""
+    (tmp_path / "mine.py").write_text(f"{REFUSES}assert 'closed today' in __spec__.loader.get_source(__name__)\n")
+    assert plugin_registry([f"{tmp_path / 'mine.py'}:Refuses"]).is_third_party("Refuses")

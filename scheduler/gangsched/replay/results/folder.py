@@ -13,14 +13,14 @@ import re
 import shutil
 import sys
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from typing import Any, TextIO
 
 from gangsched.documents.errors import found, invalid
-from gangsched_framework.errors import on_one_line
+from gangsched_framework.errors import InputError, on_one_line
 
 DECISIONS = "decisions.jsonl"
 
@@ -78,7 +78,10 @@ class RunFolder:
                 shutil.rmtree(staging, ignore_errors=True)
                 raise
             if not swapped:
-                _replace_files(new, path)  # if this fails, the staging folder stays with the whole new run
+                try:
+                    _replace_files(new, path)
+                except OSError as problem:
+                    raise _not_replaced(problem, new, path) from None
             shutil.rmtree(staging, ignore_errors=True)
 
     def _write(self, folder: Path, documents: Mapping[str, Any], tables: Mapping[str, CsvTable]) -> None:
@@ -154,6 +157,8 @@ def _swap_in(new: Path, path: Path) -> bool:
     if not path.exists():
         new.rename(path)
         return True
+    if _renameat2() is None:  # link nothing: Windows could not delete a link to a file that is open
+        return False
 
     def earlier_run(folder: str, _names: list[str]) -> Sequence[str]:
         return _files_of_run(path) if Path(folder) == path else ()
@@ -166,9 +171,14 @@ def _swap_in(new: Path, path: Path) -> bool:
     return _exchange(os.fsencode(new), os.fsencode(path))
 
 
+def _renameat2() -> Callable[..., int] | None:
+    """Return Linux's ``renameat2``, which the standard library does not wrap, or None if the system lacks it."""
+    return getattr(ctypes.CDLL(None), "renameat2", None) if sys.platform == "linux" else None
+
+
 def _exchange(one: bytes, other: bytes) -> bool:
-    """Linux's ``renameat2`` with RENAME_EXCHANGE, which the standard library does not wrap."""
-    rename = getattr(ctypes.CDLL(None), "renameat2", None) if sys.platform == "linux" else None
+    """Swap two paths in one step. Return False if the file system cannot."""
+    rename = _renameat2()
     at_fdcwd, rename_exchange = -100, 2
     return rename is not None and rename(at_fdcwd, one, at_fdcwd, other, rename_exchange) == 0
 
@@ -187,3 +197,11 @@ def _replace_files(new: Path, path: Path) -> None:
                 (path / name).unlink(missing_ok=True)
         for name in names:
             Path(ready, name).replace(path / name)
+
+
+def _not_replaced(problem: OSError, new: Path, path: Path) -> InputError:
+    """Return the error for a run that ``_replace_files`` could not put in place, and that stays in ``new``."""
+    file = problem.filename2 or problem.filename or path
+    advice = "; close it if another program has it open" if isinstance(problem, PermissionError) else ""
+    cause = problem.strerror or problem
+    return invalid(f"the replay cannot write to {file}: {cause}{advice}. The whole new run is in {new}", "--out")

@@ -60,6 +60,30 @@ def test_a_full_disk_leaves_the_old_run(out, tmp_path, monkeypatch, written):
     assert contents(tmp_path) == before
 
 
+def test_a_system_that_cannot_swap_folders_gets_no_links(tmp_path, monkeypatch):
+    run(tmp_path / "out")
+    (tmp_path / "out" / "notes.txt").write_text("mine")
+    monkeypatch.setattr(folder, "_renameat2", lambda: None)
+    monkeypatch.setattr(os, "link", lambda *_: pytest.fail("a file was linked"))
+    run(tmp_path / "out", "newer")
+    assert "newer" in (tmp_path / "out" / "groups.csv").read_text()
+
+
+def test_the_error_for_a_locked_file_names_it_and_the_folder_with_the_new_run(tmp_path, monkeypatch):
+    def replace_as_on_windows(source, target):
+        if os.path.basename(target) == "pods.csv":
+            raise PermissionError(errno.EACCES, "Access denied", source, None, target)
+        os.rename(source, target)
+
+    run(tmp_path / "out")
+    run(tmp_path / "fresh", "newer")
+    monkeypatch.setattr(folder, "_renameat2", lambda: None)
+    monkeypatch.setattr(os, "replace", replace_as_on_windows)
+    with pytest.raises(GangschedError, match=r"out/pods\.csv: Access denied; close it") as raised:
+        run(tmp_path / "out", "newer")
+    assert contents(tmp_path / str(raised.value).partition("new run is in ")[2]) == contents(tmp_path / "fresh")
+
+
 def test_nothing_changes_on_disk_while_the_trace_plays(out, tmp_path):
     before, seen = contents(tmp_path), []
     run(out, "newer", on_instant=lambda _: seen.append(contents(tmp_path)))
