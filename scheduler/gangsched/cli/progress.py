@@ -29,7 +29,7 @@ class Progress:
         self._instants += 1
         if self._instants % _LOOKS or time.monotonic() < self._due:
             return
-        text = f"{duration(now)}: {grouped(events)} events, {grouped(cycles)} cycles"
+        text = f"replayed {duration(now)} so far: {grouped(events)} events, {grouped(cycles)} cycles"
         self._update(text)
 
     def reading(self, source: str, objects: int, part: float) -> None:

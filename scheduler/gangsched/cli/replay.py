@@ -131,8 +131,11 @@ def replay(
 ) -> int:
     """Replay a trace and report waits and utilisation.
 
-    TRACE is a table of jobs (CSV with submit, duration and gpus), the output of sacct -P, SWF, a public GPU trace or
-    an event trace. Give - to read standard input. Time is virtual.
+    TRACE is a table of jobs (CSV with submit, duration and gpus), the output of sacct -P, SWF, a public GPU trace, an
+    event trace, a file of manifests, or a cluster's history from kubectl or gangsched record. Give - to read standard
+    input. Time is virtual.
+
+    Use -h for only the common options, and --help for all.
 
     Exit code 0 even if jobs stay pending, 1 if --check fails or all workloads were skipped, and 2 for bad input.
 

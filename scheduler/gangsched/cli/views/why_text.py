@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from gangsched.documents.columns import duration, fitted_columns
+from gangsched.documents.narrow import wrapped
 from gangsched.replay.playing.waits import Wait
 from gangsched.why.model import Answer, Happened
 
@@ -37,6 +38,7 @@ def failures_text(answers: Sequence[Answer], width: int) -> str:
 
 
 def wait_text(wait: Wait, width: int) -> str:
+    """Return the job's wait by cause, and its time below full size."""
     causes = wait.by_cause()
     total = sum(time for _, time in causes)
     head = f"{wait.job} waited {duration(total)} ({wait.outcome})"
@@ -45,7 +47,12 @@ def wait_text(wait: Wait, width: int) -> str:
     if wait.coarse is not None:
         coarse = ["COUNTED ABOVE AS", *(_coarse_text(wait.coarse[cause], time) for cause, time in causes)]
         rows = [[row[0], cell, *row[1:]] for row, cell in zip(rows, coarse, strict=True)]
-    return f"{head}\n{fitted_columns(rows, width)}" if causes else head
+    lines = [head, fitted_columns(rows, width)] if causes else [head]
+    time, delay = wait.below_full_size
+    if time:
+        text = f"The job ran below full size for {duration(time)}, which adds {duration(delay)} to its delay."
+        lines.append(wrapped(text, width))
+    return "\n".join(lines)
 
 
 def _coarse_text(parts: Sequence[tuple[str, int]], whole: int) -> str:

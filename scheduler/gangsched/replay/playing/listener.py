@@ -233,7 +233,7 @@ class Listener(Observer):
                 has_next_turn = has_next_turn or shared is NEXT_TURN
             if record := ledger.pods.get(key_of_pod):
                 record.why = message
-            if record and refused.plugins:
+            if record and (refused.plugins or not groups):  # an invalid tree has only verdicts for its pods
                 gang = ledger.gang_of(record.pod)
                 if gang is not None and gang.placed is None:
                     gang.why = message

@@ -10,6 +10,7 @@ from attrs import define, field
 
 from gangsched.engine.inspection import Inspector
 from gangsched.host.server.names import Name, means, names_of
+from gangsched.replay.playing.ledger import GangRecord, Ledger, PodRecord
 from gangsched.replay.playing.player import Player, ReadOnlyHook
 from gangsched.traces.annotations import source_of
 from gangsched.traces.times import seconds
@@ -40,6 +41,10 @@ class Wait:
     """The entity that ``--causes`` follows: the top of the job's tree of groups, or the pod that has none."""
     coarse: dict[str, list[tuple[str, int]]] | None = field(default=None, kw_only=True)
     """With ``--causes``: for each cause, how that option splits the same time. The two use some words differently."""
+    record: GangRecord | PodRecord | None = field(default=None, kw_only=True)
+    """The ledger's record of the pod or PodGroup, or of the first PodGroup below the CompositePodGroup."""
+    below_full_size: tuple[int, int] = field(default=(0, 0), kw_only=True)
+    """How long the whole job ran below full size, and the delay that this counts as."""
 
     def spans(self) -> dict[str, list[tuple[int, int]]]:
         """The times from which and until which each cause held."""
@@ -81,9 +86,11 @@ class WaitWatch(ReadOnlyHook):
         self._open: list[Wait] = []
         self._gangs = self._pods = self._due = 0
         self._version = (-1, -1)
+        self._ledger = Ledger()  # the replay's own replaces it at the first instant
 
     def __call__(self, player: Player) -> None:
         if self._unseen:
+            self._ledger = player.ledger
             self._find_arrivals(player)
         now = player.engine.now
         for wait in self._open:
@@ -100,25 +107,30 @@ class WaitWatch(ReadOnlyHook):
         """End the open waits at ``end``, the end of the replay. Retries after it do not count as waiting."""
         for wait in self._open:
             wait.end = end
-        if split is not None:
-            for wait in self.waits.values():
+        for wait in self.waits.values():
+            gang = wait.record.gang if isinstance(wait.record, PodRecord) else wait.record
+            if gang is not None and (job := self._ledger.job_of(gang)) is not None:
+                wait.below_full_size = job.time_below_full_size(end), job.weighted_time_below_full_size(end)
+            if split is not None:
                 wait.coarse = {cause: split(wait.root, spans) for cause, spans in wait.spans().items()}
 
     def _find_arrivals(self, player: Player) -> None:
         ledger, forest = player.ledger, Inspector(player.engine.core).forest
         # A restart or a reused name adds a record at the end too, and moves the earlier one to the past records.
         gangs, pods = len(ledger.gangs) + len(ledger.past_gangs), len(ledger.pods) + len(ledger.past_pods)
-        new: list[Pod | Group] = [each.pod for each in islice(reversed(ledger.pods.values()), pods - self._pods)]
+        new: list[tuple[Pod | Group, GangRecord | PodRecord]] = [
+            (each.pod, each) for each in islice(reversed(ledger.pods.values()), pods - self._pods)
+        ]
         for gang in islice(reversed(ledger.gangs.values()), gangs - self._gangs):
-            new += forest.climb(gang.group.key, 4) or [gang.group]
+            new += [(group, gang) for group in forest.climb(gang.group.key, 4) or [gang.group]]
         self._gangs, self._pods = gangs, pods
-        for obj in reversed(new):
+        for obj, record in reversed(new):
             names = names_of(obj)
             for text in [text for text in self._unseen if _is_named(text, obj, names)]:
                 self._unseen.remove(text)
                 own = obj.entity_key if isinstance(obj, Pod) else obj.key
                 group = obj.group_key if isinstance(obj, Pod) else obj.key
-                self.waits[text] = Wait(own, root=(forest.root(group) or group) if group else own)
+                self.waits[text] = Wait(own, root=(forest.root(group) or group) if group else own, record=record)
                 self._open.append(self.waits[text])
                 self._due = 0
 

@@ -12,33 +12,40 @@ from gangsched.replay.playing.node_time import PoolSummary
 from gangsched.replay.results.causes.text import causes_text, most_wanted_sentence
 from gangsched.replay.results.cost import money
 from gangsched.replay.results.estimated import Estimated
+from gangsched.replay.results.idle_waits import waits_beside_idle_nodes
 from gangsched.replay.results.match import Match
 from gangsched.replay.results.queue_text import queues_text
 from gangsched.replay.results.records import JobRecord, NeverPlaced, Records, Stuck
 from gangsched.replay.results.spread import PERCENTS, Spread
 from gangsched.replay.results.summary import PreemptionSummary, ReplaySummary
-from gangsched.traces.times import SECOND, seconds
+from gangsched.traces.times import seconds
 
 _MOST_REASONS = 10
 _TITLES = {"gpu": "GPU", "cpu": "CPU", "memory": "memory"}
 _TRY_CAUSES = "Jobs are queued although much of the cluster is idle. --causes says why, and names overloaded nodes."
-_LOW_UTILISATION = 0.5
-_LONG_WAIT = 60 * SECOND
+_QUEUED, _BELOW_FULL_SIZE, _REDONE = "  queued", "  below full size", "  redone"
+_LEGEND_OF_TIMES = (
+    "Delay is the time that a job lost. Time below full size counts by the fraction of its pods missing.\n"
+    "Completion is the time from arrival to end, and bounded slowdown divides it by the job's duration."
+)
 
 
 def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool = False) -> str:
     """Return the tables that ``gangsched replay`` prints. With a ``width``, the lines fit in it.
 
-    ``wide`` adds the hash of the decisions, and more figures for each queue.
+    ``wide`` keeps every row. It adds the hash of the decisions, more figures for each queue, and why optional gangs
+    were not placed.
     """
     result = summary.records
-    parts = [_counts(summary), _times(summary, width), with_text(_facts(summary, wide=wide), width)]
+    unplaced = summary.never_placed + summary.never_placed_pods
+    counts = [_counts(summary), *(() if wide else _optional_gangs(summary, width))]
+    parts = ["\n".join(counts), _times(summary, width, wide=wide), with_text(_facts(summary, wide=wide), width)]
     match = Match.of(result)
     sentences = [fill(text, min(width or 100, 100)) for text in (match.sentence(), Estimated.of(result).sentence())]
     parts[2:2] = filter(None, [sentences[0], match.table(width), sentences[1]])
     if summary.causes is not None:
         parts.append(_causes(summary, summary.causes.document(), width))
-    elif _waits_beside_idle_nodes(summary):
+    elif waits_beside_idle_nodes(summary):
         parts.append(wrapped(_TRY_CAUSES, min(width or 100, 100)))
     if result.pools:
         parts.append(_pools(result.pools, width))
@@ -48,15 +55,8 @@ def replay_text(summary: ReplaySummary, width: int | None = None, *, wide: bool 
         parts.append(_deadlock(result.deadlock, width))
     if summary.queues is not None and summary.queues.queues:
         parts.append(queues_text(summary.queues, result.end, summary.main_resource, width, wide=wide))
-    parts += _without_nodes(summary.never_placed + summary.never_placed_pods, width)
+    parts += _without_nodes([each for each in unplaced if wide or not each.is_optional], width)
     return "\n\n".join(filter(None, parts))
-
-
-def _waits_beside_idle_nodes(summary: ReplaySummary) -> bool:
-    """Whether the utilisation is low although the time queued is long, and a tenth or more of the completion."""
-    used = [part for part in summary.utilisation_of(summary.main_resource) if part is not None]
-    is_long = summary.queued.mean >= max(_LONG_WAIT, summary.completion.mean // 10)
-    return is_long and 0 < max(used, default=0) < _LOW_UTILISATION
 
 
 def _causes(summary: ReplaySummary, document: Mapping[str, Any], width: int | None) -> str:
@@ -84,7 +84,14 @@ def _counts(summary: ReplaySummary) -> str:
     return columns(rows, right=(1, 2, 3))
 
 
-def _times(summary: ReplaySummary, width: int | None) -> str:
+def _optional_gangs(summary: ReplaySummary, width: int | None) -> Iterator[str]:
+    """Yield a sentence that counts the gangs without which their trees have started, if there are any."""
+    if count := sum(gang.is_optional for gang in summary.never_placed):
+        gangs, jobs = ("gang", "its job ran without it") if count == 1 else ("gangs", "their jobs ran without them")
+        yield wrapped(f"{grouped(count)} optional {gangs} never started, and {jobs}. -o wide says why.", width)
+
+
+def _times(summary: ReplaySummary, width: int | None, *, wide: bool) -> str:
     """The table of the jobs' times. It has no row for a time that no job has, and is '' without any row."""
     spreads = {
         "waiting": summary.waiting,
@@ -92,11 +99,31 @@ def _times(summary: ReplaySummary, width: int | None) -> str:
         **_delay_or_time_queued(summary),
         "completion": summary.completion,
     }
-    rows = [(title, *_spread(spread)) for title, spread in spreads.items() if spread.count]
+    shown = spreads if wide else _without_zeros_and_repeats(spreads)
+    rows = [(title, *_spread(spread)) for title, spread in shown.items() if spread.count]
     if summary.bounded_slowdown["count"]:
         rows.append(("bounded slowdown", *_ratios(summary.bounded_slowdown)))
     header = ("", "MEAN", *(f"P{percent}" for percent in PERCENTS), "MAX")
-    return blocks([header, *rows], width, right=range(1, len(header))) if rows else ""
+    table = blocks([header, *rows], width, right=range(1, len(header))) if rows else ""
+    has_run_small = _BELOW_FULL_SIZE in spreads and spreads[_BELOW_FULL_SIZE].maximum
+    return f"{table}\n{wrapped(_LEGEND_OF_TIMES, width)}" if has_run_small else table
+
+
+def _without_zeros_and_repeats(spreads: Mapping[str, Spread]) -> dict[str, Spread]:
+    """Return the rows that tell something new. A wait of zero does, and so does a recorded wait that is matched."""
+    shown = {title: each for title, each in spreads.items() if each.maximum or title.endswith("waiting")}
+    parts = [title for title in (_QUEUED, _BELOW_FULL_SIZE, _REDONE) if title in shown]
+    new_titles = {}
+    if len(parts) == 1:
+        del shown[parts[0]]
+        new_titles["delay"] = f"delay ({parts[0].strip()})"
+    elif shown.get(_QUEUED) == shown["waiting"]:
+        if shown["recorded waiting"].count:  # the two waits stay side by side
+            del shown[_QUEUED]
+        else:
+            del shown["waiting"]
+            new_titles[_QUEUED] = "  waiting"
+    return {new_titles.get(title, title): each for title, each in shown.items()}
 
 
 def _delay_or_time_queued(summary: ReplaySummary) -> dict[str, Spread]:
@@ -105,7 +132,7 @@ def _delay_or_time_queued(summary: ReplaySummary) -> dict[str, Spread]:
         return {} if summary.queued == summary.waiting else {"queued": summary.queued}
     records = summary.records
     delays = [job.delay(records.end) for job in records.whole_jobs if job.kind != "orphan"]
-    parts = zip(("  queued", "  below full size", "  redone"), zip(*delays, strict=True), strict=True)
+    parts = zip((_QUEUED, _BELOW_FULL_SIZE, _REDONE), zip(*delays, strict=True), strict=True)
     return {"delay": summary.delay, **{title: Spread.of(times) for title, times in parts}}
 
 
@@ -113,8 +140,9 @@ def _facts(summary: ReplaySummary, *, wide: bool) -> list[tuple[str, str]]:
     result = summary.records
     used = (name for name in _TITLES if summary.utilisation_of(name)[0])
     asked = dict.fromkeys([summary.main_resource or "gpu", *used])
+    last = _last_time(result)
     facts = [
-        ("virtual time", f"{duration(result.end)} ({_last_event(result)} at {duration(result.arrived)})"),
+        ("virtual time", f"{duration(result.end)} ({_last_event(result, last)} at {duration(last)})"),
         ("cycles", grouped(result.cycles)),
         *((f"{_TITLES[name]} utilisation", _utilisation(summary, name)) for name in asked),
         *_gpu_time(summary),
@@ -137,9 +165,14 @@ def _whole_job_counts(records: Sequence[JobRecord]) -> Iterator[tuple[str, ...]]
         yield "jobs", *map(grouped, (len(jobs), placed, finished))
 
 
-def _last_event(records: Records) -> str:
-    """Return what to call the trace's last event, which may be a deletion or an update."""
-    is_arrival = not records.jobs or any(job.created == records.arrived for job in reversed(records.jobs))
+def _last_time(records: Records) -> int:
+    """Return the time of the trace's last event, or of a later arrival, such as that of a job that ``at`` adds."""
+    return max(records.arrived, records.whole_jobs[-1].created if records.whole_jobs else 0)
+
+
+def _last_event(records: Records, time: int) -> str:
+    """Return what to call the last event, at ``time``. It may be a deletion or an update."""
+    is_arrival = not records.jobs or any(job.created == time for job in reversed(records.jobs))
     return "last arrival" if is_arrival else "last event"
 
 
@@ -156,7 +189,11 @@ def _utilisation(summary: ReplaySummary, resource: str) -> str:
     if whole is None:
         offered = any(amount for name, amount in summary.records.capacity.items() if name.split("/")[-1] == resource)
         return "- (no time passed)" if offered else f"- (no node has {_TITLES[resource]}{'s' * (resource != 'memory')})"
-    return f"{whole:.1%}" + ("" if until is None else f" ({until:.1%} until the {_last_event(summary.records)})")
+    if until is None:
+        return f"{whole:.1%}"
+    records = summary.records
+    whose = "the" if _last_time(records) == records.arrived else "the trace's"
+    return f"{whole:.1%} ({until:.1%} until {whose} {_last_event(records, records.arrived)})"
 
 
 def _gpu_time(summary: ReplaySummary) -> Iterator[tuple[str, str]]:

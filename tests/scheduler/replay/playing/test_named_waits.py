@@ -119,6 +119,15 @@ def test_a_cause_that_begins_as_the_replay_ends_is_not_listed(tmp_path):
     assert waits(tmp_path, events, "a")["a"] == ("pod/a", "still waiting", [("gated", 8)])
 
 
+@pytest.mark.parametrize("name", ["root", "leaf", "leaf-0", "first"])
+def test_the_text_gives_the_whole_jobs_time_below_full_size(tmp_path, name):
+    optional = [add(2, group("more", 1, "root")), add(2, pod("more-0", in_group="more"))]
+    trace = write(tmp_path / "t.jsonl", [add(0, node("n2", "1")), *BUSY, *TREE, *optional])
+    text = gangsched("replay", trace, "--policy", "fifo", "--why", name).stdout
+    last = "waited 0s (started)" if name == "first" else "ran below full size for 8s, which adds 4s to its delay."
+    assert text.rstrip().endswith(last)
+
+
 def test_the_json_has_each_cause_with_its_share_and_its_first_summary(tmp_path):
     (wait,) = gangsched_json("replay", write(tmp_path / "t.jsonl", UNGATED_AT_4), "--why", "a")["why"]
     assert [each.pop("example").partition(".")[0] for each in wait["causes"]] == [

@@ -108,6 +108,22 @@ def test_the_queues_of_a_long_replay_count_hours():
     ]
 
 
+@pytest.mark.parametrize("full_engine", [False, True])
+@pytest.mark.parametrize(("resource", "nodes"), [("gpus", "1x8gpu"), ("cpu", "1xcpu=8")])
+def test_the_cluster_is_called_idle_only_if_it_was_while_jobs_were_queued(resource, nodes, full_engine):
+    def text(first):
+        """The second job waits for the first, and the third makes the average utilisation low."""
+        jobs = [row("j", time, 3600, 0) | {resource: size} for time, size in ((0, first), (1, 8), (86_400, 1))]
+        return str(noted(jobs, nodes=nodes, policy="fifo", full_engine=full_engine))
+
+    assert ["cluster is idle" in text(first) for first in (3, 4)] == [True, False]
+
+
+def test_a_node_that_comes_later_was_not_idle_while_jobs_were_queued(tmp_path):
+    pods = [add(0, pod(name, "4", duration="600s")) for name in "ab"]
+    assert "idle" not in str(replayed(tmp_path, [add(0, node("n1")), *pods, add(9000, node("n2", "64"))]))
+
+
 def test_no_reason_ends_in_a_comma(eventful):
     (unplaced,) = eventful.figures.never_placed
     figures = evolve(eventful.figures, never_placed=(evolve(unplaced, why="0 scheduled, 1 remaining, "),))
@@ -158,7 +174,8 @@ def test_only_the_figures_that_a_summary_has_are_defined(eventful):
 
 def test_a_replay_in_which_nothing_runs_has_no_empty_rows(tmp_path):
     replay = replayed(tmp_path, [add(0, node("n1")), add(5, pod("a", "9"))], queues=[])
-    assert words(str(replay).split("\n\n")[1].splitlines()[1:]) == ["queued 0s 0s 0s 0s 0s"]
+    assert words(replay_text(replay.figures, wide=True).split("\n\n")[1].splitlines()[1:]) == ["queued 0s 0s 0s 0s 0s"]
+    assert "queued" not in str(replay)
     assert "gangs" not in str(replay)
     assert replay.summary["bounded_slowdown"] == {"count": 0, "mean": 0, "p50": 0, "p90": 0, "p99": 0, "max": 0}
 

@@ -13,6 +13,7 @@ from gangsched.experiments.old_definitions import RECOUNTED_TREES
 from gangsched.experiments.report import charts
 from gangsched.host.observer import Observer
 from gangsched.replay.results import folder
+from gangsched.replay.results.text import replay_text
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import QUEUE_NAME, EntityKey
 from tests import kueue_manifests as kueue
@@ -134,7 +135,9 @@ def test_the_summary_counts_the_tree_and_lists_its_optional_gang_apart():
         ("default/b", True),
         ("default/huge", None),
     ]
-    needed, optional = str(run).partition("NEVER PLACED")[2].split("OPTIONAL, NOT PLACED")
+    assert "\n1 optional gang never started, and its job ran without it." in str(run)
+    assert ("default/huge" in str(run), "default/b" in str(run)) == (True, False)
+    needed, optional = replay_text(run.figures, wide=True).partition("NEVER PLACED")[2].split("OPTIONAL, NOT PLACED")
     assert ("default/huge" in needed, "default/b" in needed, "default/b" in optional) == (True, False, True)
     assert run.summary["bounded_slowdown"]["max"] == 2
 
@@ -180,6 +183,44 @@ def test_progress_is_lost_if_the_same_job_starts_again_with_new_pods(first_repla
     run = played(*added(0, [kueue.node("g"), *objects]), *deleted(10, replaced), *added(10, replaced))
     assert [job["lost_gpu_seconds"] for job in run.whole_jobs] == lost
     assert run.summary["gpu_seconds"]["useful"] == 440 - sum(lost)
+
+
+def test_a_job_that_at_adds_is_an_arrival_in_the_text():
+    run = played(*added(5, HALF), at={20: pod("late", duration="10s")}, out=None)
+    assert "(last arrival at 20s)" in str(run)
+    assert "(0.0% until the trace's last arrival)" in str(run)
+    assert "(last arrival at 5s)" in str(played(*added(5, HALF), at={20: node("new")}, out=None))
+
+
+@pytest.mark.parametrize(
+    ("ahead", "titles"),
+    [
+        ([], ["waiting", "delay (below full size)"]),
+        ([pod("first", "4", duration="30s")], ["delay", "  waiting", "  below full size"]),
+    ],
+)
+def test_only_the_wide_text_has_rows_of_zeros_and_repeated_rows(ahead, titles):
+    def titles_in(text):
+        table = text.split("\n\n")[1].partition("\ncompletion")[0]
+        return [line.partition("   ")[0] for line in table.splitlines()[1:]]
+
+    run = played(*added(0, ahead), *added(5, HALF))
+    assert titles_in(str(run)) == titles
+    assert titles_in(replay_text(run.figures, wide=True)) == [
+        "waiting",
+        "delay",
+        "  queued",
+        "  below full size",
+        "  redone",
+    ]
+
+
+@pytest.mark.parametrize("options", [{"retry": "backoff"}, {"policy": "drf"}], ids=str)
+@pytest.mark.parametrize("groups", [[group("g", 1)], [composite("t", 1), group("g", 1, "t")]], ids=["gang", "tree"])
+def test_a_job_that_is_refused_for_its_priorities_gets_that_reason(groups, options):
+    run = played(*added(0, [*groups, pod("g-0", "1", "g", priority=9)]), **options)
+    for (row,) in (run.whole_jobs, run.pods, run.summary["never_placed"]):
+        assert "priority" in row["why"]
 
 
 def test_a_deletion_is_not_called_an_arrival():
