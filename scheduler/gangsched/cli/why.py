@@ -62,14 +62,15 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
     elif output == "table" and sys.stdout.isatty():
         return _print_in_two_parts(engine, name, namespace, options)
     else:
-        answer = _naming_cluster(engine.why(name, namespace=namespace), options)
+        answer = _for_command_line(engine.why(name, namespace=namespace), options)
         text, document = answer.text(screen_width()), answer.document()
     print_text(text) if output == "table" else print_document(document, output)
 
 
-def _naming_cluster(answer: Answer, options: ClusterOptions) -> Answer:
+def _for_command_line(answer: Answer, options: ClusterOptions) -> Answer:
+    """Name the cluster in the remedies. The answer is for the end of a run, since the user has no engine to run on."""
     remedies = (for_cluster(remedy, options.kubeconfig, options.kube_context) for remedy in answer.remedies)
-    return evolve(answer, remedies=tuple(remedies))
+    return evolve(answer, remedies=tuple(remedies), yet_to_bind=0)
 
 
 def _print_in_two_parts(engine: Engine, name: str, namespace: str | None, options: ClusterOptions) -> None:
@@ -82,7 +83,7 @@ def _print_in_two_parts(engine: Engine, name: str, namespace: str | None, option
 
     answer = ask.why(engine, name, namespace, print_cause)
     assert isinstance(answer, Answer)
-    paragraphs = _PARAGRAPH.split(_naming_cluster(answer, options).text(width))
+    paragraphs = _PARAGRAPH.split(_for_command_line(answer, options).text(width))
     if printed == [head := _head(answer, width)]:
         paragraphs = paragraphs[len(_PARAGRAPH.split(head)) :]
     if paragraphs:
