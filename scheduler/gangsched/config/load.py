@@ -21,7 +21,7 @@ from gangsched.config.group_scheduling import SECTION, chosen, fields_of
 from gangsched.config.missing_pre_points import missing_pre_points
 from gangsched.config.model import NodeOrder, SchedulerConfig
 from gangsched.config.plugin_loading import plugin_registry
-from gangsched.config.policies import PRESET_PLUGINS
+from gangsched.config.policies import POLICIES, PRESET_PLUGINS
 from gangsched.config.problems import ConfigFileError, Problem, Source, dotted, shown
 from gangsched.config.scheduler_plugins import left_out_text, with_group_preemption, without_scheduler_plugins
 from gangsched.config.turns import with_default_evaluation
@@ -29,7 +29,7 @@ from gangsched.config.user_plugins import never_called
 from gangsched.config.validate import problems
 from gangsched.config.volcano import VolcanoReader, is_volcano
 from gangsched.documents.kueue_configuration import KueueConfig, is_kueue_configuration, read_kueue_configuration
-from gangsched.documents.strict_yaml import parse, read_text
+from gangsched.documents.strict_yaml import is_yaml_text, parse, read_text
 from gangsched.documents.yaml_lines import ValuePath, lines
 from gangsched.engine.model.settings import GroupScheduling
 from gangsched_framework.durations import SECOND
@@ -142,6 +142,14 @@ def _configurations(source: object) -> list[tuple[Source, object]]:
         raise ConfigurationError(f"config: found a {type(source).__name__}, but expected a file name or a mapping")
     else:
         name = os.fspath(source)
+        if name in POLICIES and not os.path.isfile(name):
+            raise ConfigurationError(
+                f'config: {name} is a policy, not a file; give policy="{name}", or --policy {name}'
+            )
+        if is_yaml_text(name):
+            raise ConfigurationError(
+                "config: found YAML or JSON text, but expected a file name; in Python, pass yaml.safe_load(text)"
+            )
         try:
             place = Source(name, text := read_text(name))
         except InputError as error:

@@ -11,6 +11,7 @@ import base64
 import codecs
 import json
 import math
+import os
 import re
 from collections.abc import Callable, Container
 from functools import lru_cache
@@ -53,6 +54,12 @@ _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?\Z")
 _NOT_FINITE = re.compile(r"[-+]?\.(inf|Inf|INF)\Z|\.(nan|NaN|NAN)\Z")
 _OLD_OCTAL = re.compile(r"[-+]?0[0-7]+\Z")
 _SURROGATE = re.compile(r"\\u[dD][89a-fA-F]")
+
+
+def is_yaml_text(name: str) -> bool:
+    """Whether a program has passed the content of a YAML or JSON file, where the file's name is expected."""
+    is_document = "\n" in name or name.lstrip().startswith(("{", "[", "apiVersion:", "kind:"))
+    return is_document and ":" in name and not os.path.exists(name)
 
 
 def read_text(path: str | Path) -> str:

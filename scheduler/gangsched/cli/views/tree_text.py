@@ -17,6 +17,7 @@ from gangsched.cli.views.run_view import PENDING, SUCCESS, RunView, view_run, wi
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.trace import TraceStep
+from gangsched.host.server.names import namesake_hint
 from gangsched.why.wording import counted
 from gangsched_framework.entity_key import POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError, did_you_mean
@@ -92,7 +93,7 @@ def view_tree(engine: Engine, reports: Sequence[CycleReport], group: EntityKey) 
             objects = tuple(filter(None, map(Inspector(engine.core).forest.group, groups)))
             return TreeView(entity.key, alone, engine.core.rehearse(entity.key), objects)
     known = [below.key for entity in view.entities for below in entity.groups]
-    raise GangschedError(f"{group} is not known{did_you_mean(group, known)}")
+    raise GangschedError(f"{group} is not known{namesake_hint(group, known) or did_you_mean(group, known)}")
 
 
 def _leaf(pod: str, group: str) -> EntityKey:

@@ -8,7 +8,7 @@ from typing import get_args
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.jobs.workloads import Workloads
-from gangsched.host.server.names import VOLCANO_JOB, Name, allows_kind, means, names_of, readings
+from gangsched.host.server.names import VOLCANO_JOB, Name, allows_kind, means, names_of, namesake_hint, readings
 from gangsched.manifests.kueue.store import CLUSTER_WIDE_KINDS
 from gangsched.manifests.reading.expansion import Expansion, identity_of
 from gangsched.manifests.reading.unchecked import text_at
@@ -115,7 +115,8 @@ def named_pod(core: Scheduler, held: Mapping[str, Pod], name: str) -> Pod:
         if (pod := core.pod(key) or held.get(key)) is not None:
             return pod
     key = keys[0] if keys else name
-    raise GangschedError(f"pod {key} is not known{did_you_mean(key, sorted(core.world.pods))}")
+    known = sorted((*core.world.pods, *held))
+    raise GangschedError(f"pod {key} is not known{namesake_hint(key, known) or did_you_mean(key, known)}")
 
 
 def name_of_client_object(target: object) -> str:
@@ -141,11 +142,11 @@ def named_node(core: Scheduler, call: str, node: object) -> Node:
 
 def suggestion(core: Scheduler, workloads: Workloads, text: str) -> str:
     world = core.world
-    names = [*workloads.applied, *(group.key for group in world.forest.groups()), *world.pods, *world.nodes]
-    last = text.rpartition("/")[2]
-    if same := [name for name in names if name.rpartition("/")[2] == last]:
-        return f'; did you mean "{same[0]}"?'
-    return did_you_mean(last, (name.rpartition("/")[2] for name in names))
+    names = [*workloads.applied, *workloads.adopted(), *(group.key for group in world.forest.groups()), *world.pods]
+    names += (*world.nodes, *world.selector_owners, *(f"quota/{key}" for key in world.resource_quotas))
+    names += (f"pdb/{key}" for key in world.disruption_budgets)
+    alone = (name.rpartition("/")[2] for name in names)
+    return namesake_hint(text, names) or did_you_mean(text.rpartition("/")[2], alone)
 
 
 def _namespaces(core: Scheduler, workloads: Iterable[str], held: Mapping[str, Pod]) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from gangsched.documents.columns import listed
@@ -127,3 +127,9 @@ def select(text: str, namespace: str | None, index: Mapping[Name, object]) -> Na
     if any(index[name] != index[found[0]] for name in found):
         raise GangschedError(f"{text} is ambiguous; name one of {listed(map(str, found))}")
     return found[0]
+
+
+def namesake_hint(text: str, keys: Iterable[str]) -> str:
+    """Return a hint with the first key that has the name in ``text``, as in another namespace, or ''."""
+    name = text.rpartition("/")[2]
+    return next((f'; did you mean "{key}"?' for key in keys if key.rpartition("/")[2] == name), "")
