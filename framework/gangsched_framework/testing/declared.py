@@ -10,6 +10,7 @@ from attrs import evolve
 
 from gangsched_framework.claims.stored import Stored
 from gangsched_framework.cycle_state import CycleState
+from gangsched_framework.nested import leaves
 from gangsched_framework.objects import Node, Pod, PriorityClass
 from gangsched_framework.registry import Registry
 from gangsched_framework.runtime import run_pod
@@ -42,7 +43,7 @@ def check_declarations(
 
     The plugin's listers return ``objects``, such as the ``CustomObject``s that it reads.
     """
-    pods, objects = list(pods), list(objects)
+    pods, objects = list(leaves(pods)), list(leaves(objects))
     snapshot = make_snapshot(nodes, pods)
     waiting = [pod for pod in pods if not pod.node_name]
     if len(waiting) < 2 or len(snapshot.nodes) < 2:

@@ -25,6 +25,7 @@ from gangsched.replay.option_row import CHECKING, CLUSTER, READING, RESULTS, SCH
 from gangsched.replay.playing.evictions import Fate
 from gangsched.replay.playing.player import Player
 from gangsched.traces.cluster import by_model
+from gangsched.traces.in_memory import unnested
 from gangsched.traces.tables.trace import Gangs
 from gangsched.traces.tables.variation import Resample
 from gangsched.traces.times import parse_duration, parse_seconds
@@ -490,6 +491,9 @@ class ReplayOptions:
         for name in {"plugins", *FILES} - {"trace"}:
             if isinstance(items := getattr(self, name), Iterator):  # an iterator would be empty for a second replay
                 object.__setattr__(self, name, tuple(items))
+        for name in ("trace", "nodes", "queues", "pool"):
+            if not isinstance(items := getattr(self, name), Iterator):
+                object.__setattr__(self, name, unnested(items))
         by_model.inline_speeds(self.speed)
         by_model.prices(self.price)
 

@@ -8,7 +8,7 @@ import math
 from collections.abc import Iterable, Iterator, KeysView, Mapping, ValuesView
 from datetime import date, timedelta
 from functools import partial
-from itertools import chain, count, islice
+from itertools import chain, count, islice, tee
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 import numpy as np
@@ -20,6 +20,7 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity
 from gangsched.traces.native.event_forms import VERBS
 from gangsched_framework.client_models import is_client_model
+from gangsched_framework.nested import holds_several, leaves
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.plain import plain_document
 
@@ -82,7 +83,7 @@ def rows_or_stream(given: Any, complaints: Complaints, objects: GivenObjects) ->
         given = records if any(map(_is_line, records[:1])) else given
     if not isinstance(given, list | tuple | Iterator):
         return given, None
-    rest = iter(given)
+    rest = iter(unnested(given))
     head = list(islice(rest, 1))
     items = chain(head, rest)
     if head and _is_line(head[0]):
@@ -95,6 +96,19 @@ def rows_or_stream(given: Any, complaints: Complaints, objects: GivenObjects) ->
             return None, stream([{"gangsched_trace": 1}, {"t": 0, "add": listed}])
         return None, stream([{"apiVersion": "v1", "kind": "List", "items": listed}])
     return items, None
+
+
+def unnested(given: Any) -> Any:
+    """Return manifests or framework objects, which may be in nested lists or generators, as one list.
+
+    Anything else, such as the rows of a table, keeps its items. Read the result instead of an iterator ``given``.
+    """
+    if not holds_several(given.__class__):
+        return given
+    given, ahead = tee(given) if isinstance(given, Iterator) else (given, given)
+    found = leaves(ahead)
+    first = next(found, None)
+    return [first, *found] if _is_manifest(first) or isinstance(first, ClusterObject) else given
 
 
 def _is_line(item: object) -> bool:

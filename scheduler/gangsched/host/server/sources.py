@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 from collections import ChainMap
-from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence, ValuesView
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from types import GeneratorType
 from typing import Any, Protocol, get_args
 
 from attrs import frozen
 
+from gangsched.documents.strict_yaml import is_yaml_text
 from gangsched.engine.model.group_gate import refuse_group
 from gangsched.engine.scheduler import Scheduler
 from gangsched.manifests import Decoder, read_files
@@ -27,6 +27,7 @@ from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.client_models import is_client_model
 from gangsched_framework.errors import GangschedError
+from gangsched_framework.nested import leaves
 from gangsched_framework.objects import ClusterObject, Node
 from gangsched_framework.plain import plain_document
 
@@ -39,7 +40,6 @@ class ClientObject(Protocol):
 
 Source = str | os.PathLike[str] | Mapping[str, Any] | ClusterObject | ClientObject
 """A file or directory name, a manifest as a dict, a framework object, or an object of the ``kubernetes`` client."""
-_MANY = (list, tuple, GeneratorType, map, filter, KeysView, ValuesView)
 _READ_ALONE = ("Pod", "Node", "PodGroup", "CompositePodGroup", "Queue", "HyperNode")
 """If a call passes one dict of such a kind, its references are not checked: an earlier call may have added them."""
 
@@ -147,9 +147,21 @@ def form_of(source: object) -> str:
 
 
 def flat(sources: Iterable[Any]) -> list[Source]:
-    """The sources in one list, with each of the ``kubernetes`` client's objects as its manifest."""
-    given = (each for source in sources for each in (source if isinstance(source, _MANY) else (source,)))
-    return [each if form_of(each) or not is_client_model(each) else plain_document(each) for each in given]
+    """Return the sources in one list, with each of the ``kubernetes`` client's objects as its manifest.
+
+    None is skipped among other sources or in a list. Alone it is more likely a slip, so it stays, and its reader
+    refuses it.
+    """
+    given = list(sources)
+    return given if len(given) == 1 and given[0] is None else list(map(_as_source, leaves(given)))
+
+
+def _as_source(given: Any) -> Any:
+    if isinstance(given, str) and is_yaml_text(given):
+        raise GangschedError(
+            "found YAML or JSON text, but expected a file name; in Python, pass yaml.safe_load_all(text) instead"
+        )
+    return given if form_of(given) or not is_client_model(given) else plain_document(given)
 
 
 def deleted_by_watch(source: object) -> Source | None:

@@ -20,6 +20,7 @@ from gangsched.host.user_controllers.contract import Controller
 from gangsched.host.view import ClusterView
 from gangsched_framework.durations import time_argument
 from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, on_one_line
+from gangsched_framework.nested import leaves
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 from gangsched_framework.registry import INSTANCE
 from gangsched_framework.runtime.guards import CONTRACT
@@ -205,14 +206,14 @@ class _Client:
         self._require_open("delete")
         self._api.delete(sources)
 
-    def evict(self, *pods: Pod) -> None:
+    def evict(self, *pods: Pod | Iterable[Pod]) -> None:
         self._require_open("evict")
-        self._controller.evict(pods)
+        self._controller.evict(tuple(leaves(pods)))
 
-    def retry(self, *pods: Pod) -> None:
+    def retry(self, *pods: Pod | Iterable[Pod]) -> None:
         self._require_open("retry")
         core = self._api.jobs.core
-        current = (core.pod(pod.key) for pod in pods)
+        current = (core.pod(pod.key) for pod in leaves(pods))
         core.activate([pod for pod in current if pod is not None and not pod.node_name])
 
     def requeue_after(self, seconds: int | str | timedelta) -> None:

@@ -35,11 +35,11 @@ class Client(Protocol):
         """Remove objects, as ``Engine.delete`` does."""
         ...
 
-    def evict(self, *pods: Pod) -> None:
+    def evict(self, *pods: Pod | Iterable[Pod]) -> None:
         """Evict running pods. Their workloads' rules decide what follows. A pod that does not run is ignored."""
         ...
 
-    def retry(self, *pods: Pod) -> None:
+    def retry(self, *pods: Pod | Iterable[Pod]) -> None:
         """Ask the scheduler to retry the jobs of these waiting pods now.
 
         Call it when your rule for them has changed.

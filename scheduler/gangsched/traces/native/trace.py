@@ -334,13 +334,22 @@ def _items(verb: str, body: Any, kinds: WorkloadKinds) -> list[tuple[Steps, Any]
     """
     items: list[tuple[Steps, Any]] = [((verb,), body)]
     if isinstance(body, list):
-        items = [((verb, index), item) for index, item in enumerate(body)]
+        items = list(_in_lists(body, (verb,)))
         if verb != "delete":
             items.sort(key=lambda each: text_at(each[1], "kind") not in class_kinds(kinds))
     if verb != "delete":
         return items
     unpacked = (flattened(item, path) if isinstance(item, Mapping) else [(path, item)] for path, item in items)
     return list(chain.from_iterable(unpacked))
+
+
+def _in_lists(items: list[Any], path: Steps) -> Iterator[tuple[Steps, Any]]:
+    """Yield the items of nested lists with their paths. A null, which is an empty YAML document, is skipped."""
+    for index, item in enumerate(items):
+        if isinstance(item, list):
+            yield from _in_lists(item, (*path, index))
+        elif item is not None:
+            yield (*path, index), item
 
 
 def _pods_and_groups_meant(verb: str, item: Any) -> Iterator[Identity]:
