@@ -96,7 +96,7 @@ def test_a_job_that_no_controller_has_handled_is_listed():
 @pytest.mark.parametrize(("minimum", "stuck"), [(3, True), (2, False)])
 def test_a_minimum_that_counts_a_dependent_task_is_a_deadlock(minimum, stuck):
     text = loaded(node("n"), with_late_master(minimum)).why("j").text()
-    assert ("never forms" in text, "Nothing waits" in text) == (stuck, not stuck)
+    assert ("never forms" in text, "It will be on" in text) == (stuck, not stuck)
 
 
 def test_a_dumped_job_names_the_dependency_that_hides_a_pod():
