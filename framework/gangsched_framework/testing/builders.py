@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import timedelta
-from typing import Any, Literal, Self
+from typing import Any, Literal, Self, TypeVar
 
 from attrs import evolve, frozen
 
@@ -81,6 +81,14 @@ def selector(labels: SelectorLike) -> LabelSelector | None:
     return labels if labels is None or isinstance(labels, LabelSelector) else LabelSelector(tuple(labels.items()))
 
 
+_Built = TypeVar("_Built", Node, Pod)
+
+
+def _built(template: _Built, **changes: Any) -> _Built:
+    """Copy the template with labels and annotations of its own, so that an edit of those reaches no other object."""
+    return evolve(template, labels=dict(template.labels), annotations=dict(template.annotations), **changes)
+
+
 def _template(name: str, namespace: str) -> Pod:
     return Pod(namespace, name, uid=_uid("Pod", namespace, name))
 
@@ -118,7 +126,7 @@ class NodeBuilder:
     _node: Node
 
     def obj(self) -> Node:
-        return self._node
+        return _built(self._node)
 
     def _with(self, **changes: Any) -> NodeBuilder:
         return NodeBuilder(evolve(self._node, **changes))
@@ -334,7 +342,7 @@ class PodBuilder(_PodShape):
         return self._with(uid=uid)
 
     def obj(self) -> Pod:
-        return evolve(self._pod, spec=self._spec)
+        return _built(self._pod, spec=self._spec)
 
 
 @frozen
@@ -347,7 +355,7 @@ class PodsBuilder(_PodShape):
         """Return the pods, in order of their numbers."""
         namespace, prefix = self._pod.namespace, self._pod.name
         names = [f"{prefix}-{i}" for i in range(self._count)]
-        return [evolve(self._pod, name=n, uid=_uid("Pod", namespace, n), spec=self._spec) for n in names]
+        return [_built(self._pod, name=n, uid=_uid("Pod", namespace, n), spec=self._spec) for n in names]
 
 
 def _with_term(affinity: PodAffinity, topology_key: str, labels: SelectorLike, weight: int | None) -> PodAffinity:

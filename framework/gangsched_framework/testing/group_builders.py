@@ -40,7 +40,7 @@ class _GroupBuilder(Generic[_Group]):
     _group: _Group
 
     def obj(self) -> _Group:
-        return self._group
+        return evolve(self._group, labels=dict(self._group.labels), annotations=dict(self._group.annotations))
 
     def _with(self, **changes: Any) -> Self:
         return evolve(self, group=evolve(self._group, **changes))

@@ -1,7 +1,13 @@
-"""Disables a core after an exception has left its state half changed."""
+"""Disables a core after an exception has left its state half changed.
+
+Each call that changes an engine passes any exception to ``broken_off``. So an exception disables the engine, unless
+the code that it came through has declared it ``harmless``.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from gangsched_framework.errors import GangschedError, on_one_line
@@ -17,14 +23,42 @@ class FailedCore:
         found = object.__getattribute__(self, "__dict__")
         if name.startswith("__"):
             return object.__getattribute__(self, name)
-        raise GangschedError(f"this engine failed earlier ({found['why']}); create a new one")
+        raise GangschedError(
+            f"this engine failed earlier ({found['why']}); create a new one, or go on with a fork() that you made "
+            "before, because the failed call left it half changed"
+        )
+
+
+def has_failed(core: object) -> bool:
+    return type(core) is FailedCore
 
 
 def give_up(core: object, problem: BaseException) -> None:
     """Make every later use of ``core`` raise a GangschedError that names the first problem."""
-    if type(core) is FailedCore:
+    if has_failed(core):
         return
     text = str(problem) if isinstance(problem, GangschedError) else f"{type(problem).__name__}: {problem}"
     core.__dict__.clear()
     core.__dict__["why"] = on_one_line(text.removesuffix(": "))
     core.__class__ = FailedCore
+
+
+def harmless(core: object, problem: BaseException) -> None:
+    """Declare that ``problem`` leaves the engine whole, as when a user's callback raises it between two cycles."""
+    core.__dict__["_harmless"] = problem
+
+
+def broken_off(core: object, problem: BaseException) -> None:
+    """Give up the core, unless ``problem`` was declared harmless."""
+    if core.__dict__.get("_harmless") is not problem:
+        give_up(core, problem)
+
+
+@contextmanager
+def changing(core: object) -> Iterator[None]:
+    """Pass an exception of the block to ``broken_off``. Code that runs for each pod uses ``try``, which is free."""
+    try:
+        yield
+    except BaseException as problem:
+        broken_off(core, problem)
+        raise

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Protocol, Self
 
 from attrs import evolve
 
-from gangsched.engine.failed_core import give_up
+from gangsched.engine.failed_core import give_up, harmless
 from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
 from gangsched.engine.kube.evaluate import AtChoice, Evaluation, evaluate
 from gangsched.engine.model.decisions import Decision, RecordEvent
@@ -376,7 +376,9 @@ class Scheduler:
     def require_closed(self, call: str) -> None:
         """Raise GangschedError while the host has an open cycle, whose assumed pods are still in the snapshot."""
         if self._open is not None and self._open.open:
-            raise GangschedError(f"{call}: {self._open}; submit that cycle first")
+            refusal = GangschedError(f"{call}: {self._open}; submit that cycle first")
+            harmless(self, refusal)
+            raise refusal
 
     def _next_cycle(self, root: EntityKey | None = None) -> EntityCycle | None:
         if self._open is not None:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import evolve
 
 from gangsched.documents.kueue_configuration import KueueConfig
+from gangsched.engine.failed_core import broken_off
 from gangsched.engine.model.decisions import Evict
 from gangsched.host.assumed_claims import AssumedClaims
 from gangsched.host.daemon_sets import DaemonSets
@@ -379,28 +380,50 @@ class ApiServer:
 
     def apply(self, sources: Iterable[Source | Iterable[Source]]) -> None:
         given = flat(sources)
-        if all(isinstance(source, ClusterObject) for source in given):
-            for obj in self._read("apply", given):
-                self._put(obj, replace=True, is_own_object=True)
-            self._end_request()
+        has_only_objects = True
+        for source in given:
+            if not isinstance(source, ClusterObject):
+                has_only_objects = False
+            elif isinstance(source, Pool):
+                _check_pool(source)
+        if has_only_objects:
+            objects = self._read("apply", given)
+            try:
+                for obj in objects:
+                    self._put(obj, replace=True, is_own_object=True)
+                self._end_request()
+            except BaseException as problem:
+                broken_off(self._core, problem)
+                raise
             return
         for is_deletion, run in groupby(given, lambda source: deleted_by_watch(source) is not None):
             if is_deletion:
-                self._follow_deletions([obj for obj in map(deleted_by_watch, run) if obj is not None])
+                deleted = [obj for obj in map(deleted_by_watch, run) if obj is not None]
+                for _, alike in groupby(deleted, leaves_orphans):
+                    self._read_and_change(self._follow_deletions, list(alike))
             else:
-                self._apply_together(list(run))
+                self._read_and_change(self._apply_together, list(run))
+
+    def _read_and_change(self, request: Callable[[Sequence[Any]], None], sources: Sequence[Any]) -> None:
+        """Make a request that begins by reading. An exception disables the engine, unless the read was taken back."""
+        before = self._decoder.reads_kept
+        try:
+            request(sources)
+        except BaseException as problem:
+            if self._decoder.reads_kept != before:
+                broken_off(self._core, problem)
+            raise
 
     def _follow_deletions(self, deleted: Sequence[Source]) -> None:
         """Delete the objects of a watch's DELETED events, but no orphan and no newer object of the same name."""
-        for has_orphans, alike in groupby(deleted, leaves_orphans):
-            deletion = self.targets.deletion_of(alike)
-            objects = deletion.objects
-            if has_orphans and deletion.workloads:
-                objects = [obj for obj in objects if not (isinstance(obj, Pod | Group) and has_server_uid(obj))]
-            known = (self.admission.known(obj) or obj for obj in objects)
-            pairs = zip(known, objects, strict=True)
-            deletion.objects = [obj for now, obj in pairs if not (uid_on_server(now) and is_another(now, obj))]
-            self.carry_out(deletion)
+        deletion = self.targets.deletion_of(deleted)
+        objects = deletion.objects
+        if leaves_orphans(deleted[0]) and deletion.workloads:
+            objects = [obj for obj in objects if not (isinstance(obj, Pod | Group) and has_server_uid(obj))]
+        known = (self.admission.known(obj) or obj for obj in objects)
+        pairs = zip(known, objects, strict=True)
+        deletion.objects = [obj for now, obj in pairs if not (uid_on_server(now) and is_another(now, obj))]
+        self.carry_out(deletion)
 
     def _apply_together(self, given: Sequence[Source]) -> None:
         with self.applying() as batch:
@@ -526,7 +549,8 @@ class ApiServer:
         elif isinstance(obj, Node) and known is None:
             self._warn_of_new_node(obj)
         if isinstance(obj, Pool):
-            self._admit_pool(obj)
+            _check_pool(obj)
+            self._start_autoscaler()
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
         if isinstance(obj, Node):
             self._put_node(obj)
@@ -570,22 +594,19 @@ class ApiServer:
         else:
             self.lifecycle.fail(evolve(known, status=pod.status, deletion_timestamp=pod.deletion_timestamp))
 
-    def _admit_pool(self, pool: Pool) -> None:
-        try:
-            check_pool(pool)  # a framework object has passed no reader
-        except InputError as error:
-            error.label = f"Pool/{pool.name}"
-            raise
-        self._start_autoscaler()
-
     def delete(self, sources: Sequence[Source | Iterable[Source]]) -> None:
         """Delete the objects with their dependents."""
         if len(sources) == 1 and isinstance(sources[0], ClusterObject):  # there is nothing to decode
-            self._delete(*self._read("delete", sources))
-            self._leftovers.forget([sources[0]])
-            self._end_request()
+            objects = self._read("delete", sources)
+            try:
+                self._delete(*objects)
+                self._leftovers.forget(objects)
+                self._end_request()
+            except BaseException as problem:
+                broken_off(self._core, problem)
+                raise
             return
-        self.carry_out(self.targets.deletion_of(sources))
+        self._read_and_change(lambda given: self.carry_out(self.targets.deletion_of(given)), flat(sources))
 
     def carry_out(self, deletion: Deletion) -> None:
         objects, keys = deletion.objects, deletion.workloads
@@ -620,6 +641,13 @@ class ApiServer:
             _, found = self.targets.pod_or_job("finish", target)
         except AlreadyRemoved:
             return
+        try:
+            self._finish(found)
+        except BaseException as problem:
+            broken_off(self._core, problem)
+            raise
+
+    def _finish(self, found: Pod | Group | Expansion) -> None:
         facts = Facts(self._decoder.context.facts)
         for obj in self.targets.with_dependents(found):
             if isinstance(obj, Pod):
@@ -686,3 +714,11 @@ class ApiServer:
     def _read(self, call: str, sources: Sequence[Any], batch: Batch | None = None) -> Sequence[ClusterObject]:
         beside = (obj for obj, _ in batch.entries) if batch else ()
         return read_sources(self._decoder, self._core, call, sources, beside)
+
+
+def _check_pool(pool: Pool) -> None:
+    try:
+        check_pool(pool)  # a framework object has passed no reader
+    except InputError as error:
+        error.label = f"Pool/{pool.name}"
+        raise

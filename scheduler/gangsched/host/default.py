@@ -11,6 +11,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from operator import attrgetter
 
+from gangsched.engine.failed_core import broken_off, harmless, has_failed
 from gangsched.engine.model.decisions import (
     Bind,
     DeallocateClaim,
@@ -24,7 +25,7 @@ from gangsched.engine.model.decisions import (
 )
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.claims import ClaimControllers
-from gangsched_framework.errors import GangschedError, PluginError
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import POD_GROUP, Condition, EntityKey, PodStatus, replace_condition
 from gangsched_framework.saved_state import State
 
@@ -64,10 +65,11 @@ class _Asked:
         self._problem = GangschedError(self._message)
         return self._message
 
-    def end_cycle(self) -> None:
+    def end_cycle(self, core: Scheduler) -> None:
         """Raise the error that ``bind_call`` had in this cycle, if any."""
         problem, self._problem = self._problem, None
         if problem is not None:
+            harmless(core, problem)
             raise problem
 
 
@@ -88,6 +90,7 @@ class Host:
         self.controllers = ClaimControllers(core)
         self._asked: _Asked | None = None
         self.evict: Callable[[Evict], None] = self.delete_victim
+        self._own_evicts = [self.evict]
         self.bindings: dict[str, str] = {}
         self.evicted: dict[str, EntityKey] = {}
         self.is_carrying_out = False
@@ -136,7 +139,7 @@ class Host:
             return self._carry_out(decisions)
         finally:
             self.is_carrying_out = was_carrying_out
-            if self.on_carried_out is not None:
+            if self.on_carried_out is not None and not has_failed(self.core):
                 self.on_carried_out(decisions)
 
     def _carry_out(self, decisions: Sequence[Decision]) -> tuple[Decision, ...]:
@@ -168,18 +171,26 @@ class Host:
             for eviction in evictions:
                 if self.on_victim is not None:
                     self.on_victim(eviction)
-                self.evict(eviction)
-        except PluginError:  # a plugin failed on the deletion event, so the core is unusable
-            raise
+                self._call_evict(eviction)
         except BaseException:
-            self._write(bound, writes, group_writes)
+            if not has_failed(self.core):
+                self._write(bound, writes, group_writes)
             raise
         else:
             self._write(bound, writes, group_writes)
         finally:
             if self._asked is not None:
-                self._asked.end_cycle()
+                self._asked.end_cycle(self.core)
         return (*decisions, *added)
+
+    def _call_evict(self, eviction: Evict) -> None:
+        """Call ``evict``. Only an exception of a user's function leaves an engine usable."""
+        try:
+            self.evict(eviction)
+        except BaseException as problem:
+            if self.evict not in self._own_evicts:
+                harmless(self.core, problem)
+            raise
 
     def _write(
         self, bound: Sequence[Bind], writes: list[Bind | PodWrite], group_writes: list[SetGroupCondition]
@@ -288,9 +299,13 @@ class Host:
         """Delete a preemption victim at once. This is the default ``evict``."""
         pod = self.core.pod(evict.pod)
         if pod is not None:
-            self.evicted[evict.pod] = evict.by
-            self.bindings.pop(evict.pod, None)
-            self.core.delete(pod)
+            try:
+                self.evicted[evict.pod] = evict.by
+                self.bindings.pop(evict.pod, None)
+                self.core.delete(pod)
+            except BaseException as problem:  # a user's `evict` may be the caller
+                broken_off(self.core, problem)
+                raise
 
 
 def _written(old: PodStatus, condition: Condition | None, nominated: str | None) -> PodStatus:

@@ -136,11 +136,12 @@ class Lifecycle:
         self._grace, self._stops_as_recorded = grace, stops_as_recorded
         if grace or stops_as_recorded:
             self._host.evict = self._terminate
+            self._host._own_evicts.append(self._terminate)
 
     @property
     def has_users_evict(self) -> bool:
         """Whether the user has replaced the host's ``evict``."""
-        return self._host.evict not in (self._host.delete_victim, self._terminate)
+        return self._host.evict not in self._host._own_evicts
 
     def start_clock(self, pods: Iterable[Pod], start_of: Callable[[Pod], int] | None = None) -> None:
         """Keep the records of jobs from now on, and end work by its duration."""
@@ -554,7 +555,7 @@ class Lifecycle:
         try:
             for pod in running:
                 self._add_victim(pod, by, is_suspended=True)
-                self._host.evict(Evict(pod.key, pod.uid, by, "", pod.node_name))
+                self._host._call_evict(Evict(pod.key, pod.uid, by, "", pod.node_name))
         finally:
             self._host.is_carrying_out = False
         self.replace_victims()

@@ -117,7 +117,7 @@ def test_a_plugin_that_breaks_its_contract_ends_the_engine(
     for again in USES.values():
         with pytest.raises(GangschedError) as refused:
             again(engine)
-        assert str(refused.value) == f"this engine failed earlier ({broken.value}); create a new one"
+        assert str(refused.value).startswith(f"this engine failed earlier ({broken.value}); create a new one")
 
 
 @pytest.mark.parametrize("problem", [RuntimeError("a bug"), KeyboardInterrupt()], ids=["a bug", "an interrupt"])
@@ -133,7 +133,7 @@ def test_so_does_whatever_else_is_raised_inside_a_cycle(
     with pytest.raises(type(problem)):
         engine.run()
     told = "RuntimeError: a bug" if str(problem) else "KeyboardInterrupt"
-    with pytest.raises(GangschedError, match=rf"^this engine failed earlier \({told}\); create a new one$"):
+    with pytest.raises(GangschedError, match=rf"^this engine failed earlier \({told}\); create a new one, or .* fork"):
         engine.run()
     assert engine.bindings == {}
 

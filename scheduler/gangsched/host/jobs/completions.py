@@ -97,7 +97,7 @@ class Completions(Observer):
         """
         assert workload.manifest is not None
         if self._may_sample(workload):
-            with suppress(_NeedsAllPods, InputError), self._decoder.context.reverting_counters():
+            with suppress(_NeedsAllPods, InputError), self._decoder.reverting():
                 return self._from_samples(workload)
         self._runs.pop(workload.key, None)
         with planning(self._core, self._decoder, self._workloads, resubmit=False) as batch:

@@ -11,6 +11,7 @@ from numbers import Integral
 from attrs import evolve
 
 from gangsched.documents.columns import listed
+from gangsched.engine.failed_core import changing
 from gangsched.engine.inspection import Inspector
 from gangsched.host.api_server import ApiServer
 from gangsched.host.losses.eviction_effects import EVICTION_API
@@ -29,7 +30,8 @@ def fail(api: ApiServer, target: Target, exit_code: int) -> None:
     if isinstance(exit_code, bool) or not isinstance(exit_code, Integral) or not 0 < exit_code <= _HIGHEST_EXIT_CODE:
         raise GangschedError(f"exit_code: found {exit_code!r}, but expected a number from 1 to {_HIGHEST_EXIT_CODE}")
     pods = _running_pods(api, "fail", target)
-    api.fail(pod.with_status(evolve(pod.status, phase="Failed", exit_code=int(exit_code))) for pod in pods)
+    with changing(api.jobs.core):
+        api.fail(pod.with_status(evolve(pod.status, phase="Failed", exit_code=int(exit_code))) for pod in pods)
 
 
 def evict(api: ApiServer, target: Target) -> None:
@@ -38,15 +40,17 @@ def evict(api: ApiServer, target: Target) -> None:
     If a PodDisruptionBudget covers a pod, the pod is evicted anyway, and the user gets a warning.
     """
     pods = _running_pods(api, "evict", target)
-    _warn_of_budgets(api, pods)
-    api.lifecycle.loops.progressed()  # a user who evicts a pod again and again makes no loop
-    api.evict(pods, EVICTION_API)
+    with changing(api.jobs.core):
+        _warn_of_budgets(api, pods)
+        api.lifecycle.loops.progressed()  # a user who evicts a pod again and again makes no loop
+        api.evict(pods, EVICTION_API)
 
 
 def drain(api: ApiServer, node: str | Node | ClientObject) -> None:
     """Cordon the node and evict its pods."""
     known = named_node(api.jobs.core, "drain", node)
-    api.request(lambda: _warn_of_budgets(api, api.drain(known)))
+    with changing(api.jobs.core):
+        api.request(lambda: _warn_of_budgets(api, api.drain(known)))
 
 
 def _running_pods(api: ApiServer, call: str, target: Target) -> list[Pod]:

@@ -70,7 +70,7 @@ def planning(core: Scheduler, decoder: Decoder, workloads: Workloads, *, resubmi
 
     plan, read = Plan(), Expansions(earlier)
     batch = Batch(plan, read, is_resubmission=resubmit)
-    with decoder.reverting_classes() as earlier_facts:
+    with decoder.reverting():
         with collecting(decoder, read):
             yield batch
         for key, new in read.latest.items():
@@ -83,7 +83,7 @@ def planning(core: Scheduler, decoder: Decoder, workloads: Workloads, *, resubmi
                 with read.locating(new.objects):
                     workloads.plan(old, new, plan)
                 if plan.records[key].manifest is None:  # it has finished, so the dump still describes it
-                    Facts(context.facts).restore_object(key, earlier_facts.get(key, {}))
+                    Facts(context.facts).restore_object(key, read.earlier_facts.get(key, {}))
             plan.warnings += islice(workloads.clashes(new, plan), 1)
         batch.entries = _without_superseded(batch.entries, read)
         _put_wanted_queues_first(batch)

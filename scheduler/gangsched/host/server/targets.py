@@ -59,7 +59,7 @@ class Targets:
         ``namespace`` applies to a name without one. None means ``default``, or else any other.
         """
         deletion = Deletion()
-        with self._decoder.reverting_classes():
+        with self._decoder.reverting():
             for source in flat(sources):
                 if isinstance(source, ClusterObject):
                     deletion.objects += read_sources(self._decoder, self._core, "delete", [source])

@@ -15,6 +15,7 @@ from contextlib import closing
 from itertools import takewhile
 from typing import Protocol
 
+from gangsched.engine.failed_core import give_up, harmless
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
 from gangsched.engine.model.report import SESSION, CycleReport, changes
 from gangsched.host.default import Host
@@ -60,7 +61,7 @@ class Driver:
         while (end := engine.lifecycle.next_due()) is not None and end <= time:
             engine.core.advance(max(0, end - engine.core.now))
             engine.api_server.end_due_work()
-        engine.core.advance(time - engine.core.now)
+        engine.core.advance(max(0, time - engine.core.now))
 
     def run_until(self, time: int, events: Callable[[], object] | None) -> None:
         """Play every instant up to ``time``, and call ``events`` in the one at ``time``."""
@@ -82,11 +83,15 @@ class Driver:
     def _begin_instant(self, time: int, events: Callable[[], object] | None) -> None:
         engine = self._engine
         engine.lifecycle.reconcile()
-        engine.core.jump(time)
+        engine.core.jump(max(time, engine.core.clock.time))  # a callback may have advanced the clock
         self.report_skipped()
         engine.api_server.end_due_work()
         if events is not None:
-            events()
+            try:
+                events()
+            except BaseException as problem:
+                harmless(engine.core, problem)
+                raise
         engine.lifecycle.reconcile()
         self._end_edits()
         engine.core.flush()
@@ -112,7 +117,7 @@ class Driver:
         with closing(Playback(self._engine)) as playback:
             while self.run_cycles(reports, max_cycles, wait=False) and (time := playback.next_instant()) is not None:
                 playback.pass_time(time)
-                self._begin_instant(max(time, self._engine.core.now), None)
+                self._begin_instant(time, None)
 
     def _run_until_settled(self, reports: list[CycleReport], max_cycles: int | None) -> None:
         """Run until each job is tried, the pools have settled and each workload has reacted to its victims."""
@@ -189,7 +194,11 @@ class Driver:
                     return True
                 retried_at = len(tried)
             in_front.discard(head)
-            report = engine.step()
+            try:
+                report = engine.step()
+            except Exception as problem:  # `Engine.step` guards itself, and a subclass may raise before or after it
+                harmless(engine.core, problem)
+                raise
             if report is None:
                 return True
             reports.append(report)
@@ -287,8 +296,20 @@ class Driver:
         self.report_skipped()
         return decisions
 
+    def settle_in_request(self) -> None:
+        """Settle in the middle of a request, which even a listener's exception would leave half done."""
+        try:
+            self.settle()
+        except BaseException as problem:
+            give_up(self._engine.core, problem)
+            raise
+
     def report_skipped(self) -> None:
         listeners = self._engine.on_skipped
         for retries in self._engine.core.take_skipped() if listeners else ():
-            for listener in listeners:
-                listener(retries)
+            for listener in tuple(listeners):  # a listener may remove itself
+                try:
+                    listener(retries)
+                except BaseException as problem:
+                    harmless(self._engine.core, problem)
+                    raise

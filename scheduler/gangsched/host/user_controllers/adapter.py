@@ -11,6 +11,7 @@ from typing import Any
 
 from gangsched.config.plugin_arguments import controller_name
 from gangsched.documents.errors import closest, is_near_miss, printable
+from gangsched.engine.failed_core import harmless
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
@@ -136,10 +137,12 @@ class UserController(Gate):
         if has_end:
             self._timers_alone = 0
         elif self._timers_alone >= MOST_TIMERS:
-            raise PluginError(
+            error = PluginError(
                 f'controller "{self.name}" never settles: its timer has kept the run going {MOST_TIMERS:,} times; '
                 "call requeue_after only while the controller has work left, or end the run with --until or run_until"
             )
+            harmless(self._core, error)
+            raise error
 
     # --- calls and state ----------------------------------------------------------------------------------------------
 

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from collections import ChainMap
-from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Mapping
 from string import digits
-from typing import Any, Literal
+from typing import Literal
 
 from attrs import Factory, define, frozen
 
@@ -147,8 +145,8 @@ class Context:
     _implied_classes: dict[str, PriorityClass] = Factory(dict)
     _warned: dict[str, tuple[str, int]] = Factory(dict)
     _group_apis: dict[str, str] = Factory(dict)
-    _created: MutableMapping[str, int] = Factory(dict)
-    _numbered: MutableMapping[str, int] = Factory(dict)
+    _created: dict[str, int] = Factory(dict)
+    _numbered: dict[str, int] = Factory(dict)
 
     def engine_time(self, text: str) -> int:
         """Engine nanoseconds of an RFC 3339 time."""
@@ -335,18 +333,6 @@ class Context:
                 if prefix.rstrip(digits) in in_use or prefix.startswith(starts) or not prefix.startswith("Pod|")
             }
 
-    @contextmanager
-    def reverting_counters(self) -> Iterator[None]:
-        """If the block raises, the uids and generated names that it took are free again."""
-        before = self._created, self._numbered
-        self._created, self._numbered = layers = _Layer({}, before[0]), _Layer({}, before[1])
-        try:
-            yield
-        finally:
-            self._created, self._numbered = before
-        for counters, layer in zip(before, layers, strict=True):
-            counters.update(layer.maps[0])
-
     def class_of(self, name: str, priority: int | None) -> PriorityClass | None:
         """The PriorityClass of an object with this ``priorityClassName`` and ``priority``.
 
@@ -427,11 +413,3 @@ class Context:
         self._implied_classes.pop(name, None)
         if self.global_default is not None and self.global_default.name == name:
             self.global_default = None
-
-
-class _Layer(ChainMap[str, int]):
-    """Changed counters on top of the earlier ones. Each new pod calls ``get``, which is slow in a ``ChainMap``."""
-
-    def get(self, key: str, default: Any = None) -> Any:
-        changed, earlier = self.maps
-        return changed[key] if key in changed else earlier.get(key, default)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from typing import Any
 
 from gangsched.documents.errors import describe, found, printable
-from gangsched.manifests.dumps.facts import Facts, Tables
+from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.dumps.observations import forget_event, observe, warn_of_edit
 from gangsched.manifests.dumps.odd_objects import read_odd, summable
 from gangsched.manifests.dumps.server import is_from_server, trimmed_pod, wants_pods
@@ -19,21 +19,20 @@ from gangsched.manifests.objects.groups import read_pod_group
 from gangsched.manifests.objects.metadata import Metadata, Scope, read_metadata
 from gangsched.manifests.objects.pods import PodReader
 from gangsched.manifests.objects.templates import Templates
-from gangsched.manifests.objects.workload_api import TABLES, KnownWorkloads, check_workload
+from gangsched.manifests.objects.workload_api import KnownWorkloads, check_workload
 from gangsched.manifests.reading.context import (
     BUILT_IN_CLASSES,
     GROUP_WORKLOADS,
-    KUEUE_IN_USE,
-    REFERENCED,
     Context,
     Defaults,
     RuntimeClass,
 )
+from gangsched.manifests.reading.decoder_state import restore_context
 from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import ANY_FIELDS, GROUP_WORKLOAD, Kind, class_kinds, kind_names, kind_of
 from gangsched.manifests.reading.lists import flattened, is_list
-from gangsched.manifests.reading.marks import KUEUE_OBJECTS, has_kueue, is_queued_in_kueue, warn_of_marks
+from gangsched.manifests.reading.marks import is_queued_in_kueue, warn_of_marks
 from gangsched.manifests.reading.own_annotations import (
     DURATION,
     warn_of_duration_label,
@@ -42,6 +41,7 @@ from gangsched.manifests.reading.own_annotations import (
 )
 from gangsched.manifests.reading.skipped import skip
 from gangsched.manifests.reading.unchecked import dig
+from gangsched.manifests.reading.undo import UndoLog
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.manifests.workloads.kind import WorkloadKind
@@ -50,6 +50,7 @@ from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Pod, PodGroup, PodSpec, SelectorOwner
+from gangsched_framework.saved_state import State
 
 _POD_GROUP = Scope("PodGroup", namespaced=True)
 
@@ -70,7 +71,7 @@ class Decoder:
         self._context = Context(defaults or Defaults(), strict, kinds)
         self._templates = Templates(self._context)
         self._pods = PodReader(self._context, self._templates)
-        self._earlier_facts: dict[str, Tables] | None = None  # set inside `reverting_classes`
+        self._undo = UndoLog()
         self.expansions: Expansions | None = None
         """Set while an engine reads, so that a workload keeps its identity."""
         self.leaves_out: Callable[[Raw], bool] | None = None
@@ -144,38 +145,20 @@ class Decoder:
             error.where = error.where or where
             raise
 
-    @contextmanager
-    def reverting_classes(self) -> Iterator[Mapping[str, Tables]]:
-        """If the block raises, restore the remembered classes, runtimes, LimitRanges, Workloads, holds and date.
-
-        The facts of each object that the block has read again are restored too. This yields them, by the object's key.
-        """
+    def reverting(self) -> AbstractContextManager[None]:
+        """If the block raises, restore all that this decoder remembers."""
         context = self._context
-        classes = context.priority_classes.copy(), context.runtime_classes.copy(), context.training_runtimes.copy()
-        default, defaults, holds = context.global_default, context.defaults, context.holds.copy()
-        names = ("LimitRange", "input", "unread", "unread outside", "routed", KUEUE_OBJECTS, REFERENCED, *TABLES)
-        tables = {name: context.facts.get(name, {}).copy() for name in names}
-        was_dump = Facts(context.facts).is_dump
-        had_kueue = has_kueue(context)
-        earlier_facts: dict[str, Tables] = {}
-        outer, self._earlier_facts = self._earlier_facts, earlier_facts
-        try:
-            yield earlier_facts
-        except BaseException:
-            for key, saved in earlier_facts.items():
-                Facts(context.facts).restore_object(key, saved)
-            if not had_kueue:
-                context.facts.pop(KUEUE_IN_USE, None)
-            context.priority_classes, context.runtime_classes, context.training_runtimes = classes
-            context.global_default, context.defaults, context.holds = default, defaults, holds
-            if not was_dump:
-                context.facts.pop("dump", None)
-            context.facts.update((name, table) for name, table in tables.items() if name in context.facts)
-            self._templates.forget()
-            self._pods.defaulted.clear()
-            raise
-        finally:
-            self._earlier_facts = outer
+        return self._undo.reverting((context, context.holds, self._templates, self._pods), context.facts)
+
+    def restore_state(self, state: State, applied: Iterable[str]) -> None:
+        """Take over an exported context. ``applied`` has the keys of the applied workloads."""
+        restore_context(self._context, state, applied)
+        self._undo.follow(self._context.facts)
+
+    @property
+    def reads_kept(self) -> int:
+        """How many blocks of ``reverting`` have begun and were not taken back."""
+        return self._undo.kept
 
     @contextmanager
     def leaving_out(self, is_left_out: Callable[[Raw], bool]) -> Iterator[None]:
@@ -261,8 +244,7 @@ class Decoder:
         if context.from_server and not self.expansions.names_only:
             warn_of_edit(context, manifest)
         key = key_of_manifest(manifest)
-        if self._earlier_facts is not None:
-            self._earlier_facts.setdefault(key, Facts(context.facts).of_object(key))
+        self.expansions.earlier_facts.setdefault(key, Facts(context.facts).of_object(key))
         if self.expansions.names_only:
             kind = None if manifest.get("kind") == "LimitRange" else kind_of(context, manifest)
             if manifest["kind"] not in kind_names(context.kinds):  # a dump may hold the pods of a CronJob, say

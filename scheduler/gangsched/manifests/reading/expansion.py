@@ -118,6 +118,8 @@ class Expansions:
     """The workloads that a cluster has expanded, and whether each has finished."""
     of_kueue: dict[str, None] = Factory(dict)
     """The keys of Kueue's objects that this read has changed or deleted."""
+    earlier_facts: dict[str, dict[str, dict[str, str]]] = Factory(dict)
+    """By the key of each object that was read: its tables of ``Facts`` before that."""
     places: list[tuple[Sequence[ClusterObject], Callable[[], str]]] = Factory(list)
     """The objects of each manifest in a file, with a function that finds its ``FILE:LINE``."""
 

@@ -186,7 +186,7 @@ class Client(Observer):
         return [self._checked(event, obj) for obj in self._expanded(event, content) if self._takes(event, content, obj)]
 
     def _expanded(self, event: TraceEvent, content: Raw) -> list[ClusterObject]:
-        with self._engine.decoder.context.reverting_counters():
+        with self._engine.decoder.reverting():
             return self._decode(event, content)
 
     def _takes(self, event: TraceEvent, content: Raw, obj: ClusterObject) -> bool:

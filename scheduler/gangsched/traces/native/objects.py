@@ -258,7 +258,7 @@ class NativeObjects:
         if reduced == manifest:
             return decode(manifest)
         try:
-            with context.reverting_counters():
+            with self._decoder.reverting():
                 return decode(manifest)
         except InputError as problem:
             if reduced is None:

@@ -1,0 +1,171 @@
+"""A call that fails while it reads changes nothing. One that is broken off while it changes the engine disables it."""
+
+import gzip
+import inspect
+import json
+import random
+import sys
+from datetime import timedelta
+from functools import cache
+
+import pytest
+from attrs import evolve
+
+from gangsched import Engine, GangschedError
+from gangsched_framework.objects import Pool
+from gangsched_framework.testing import make_node, make_pod_group, make_pods
+from tests import kueue_manifests
+from tests.budget import seeds
+from tests.properties.routes.story import VOLCANO_API, Node, Queue, Story, Work, manifest
+
+RECLAIM = {
+    "apiVersion": "kubescheduler.config.k8s.io/v1",
+    "kind": "KubeSchedulerConfiguration",
+    "profiles": [{"plugins": {"multiPoint": {"enabled": [{"name": "Reclaim"}]}}}],
+}
+SCHEDULERS = ("kube", "drf", "volcano", "kueue")
+
+
+def work(scheduler, name, priority=1, queue="a", **changes):
+    """The manifest of a job of two pods, which fill a node."""
+    kind = "vcjob" if scheduler == "volcano" else "job"
+    (job,) = evolve(Work(name, kind, queue, priority, 2, 2, 8, 9), **changes).manifests(Story(scheduler, ()))
+    if scheduler == "drf":
+        job["spec"]["template"]["metadata"]["annotations"]["scheduling.volcano.sh/queue-name"] = queue
+    return job
+
+
+@cache
+def busy(scheduler):
+    """An engine with a running job, and an untried one that may evict it. Use only its forks."""
+    options = {"config": RECLAIM, "policy": "drf"} if scheduler == "drf" else {}
+    engine, story = Engine(finish_by_duration=True, **options), Story(scheduler.replace("drf", "volcano"), ())
+    queues = [] if scheduler == "kube" else [Queue("a", 8), Queue("b", 8)]
+    engine.apply(story.fixtures(), story.manifests([Node("n0"), *queues]), work(scheduler, "low", completions=3))
+    engine.run_until(timedelta(seconds=3))
+    assert len(engine.bindings) == 2
+    if scheduler != "kueue":  # Kueue would evict at once
+        engine.apply(work(scheduler, "high", queue="b") if scheduler == "drf" else work(scheduler, "high", 5))
+    else:
+        engine.apply(work(scheduler, "high", queue="b"))
+    return engine
+
+
+# --- interrupts -------------------------------------------------------------------------------------------------------
+
+GANG = [make_pod_group("g").min_count(2).obj(), *make_pods(2, "g").requests(cpu=1).in_group("g").obj()]
+CALLS = {
+    "apply": lambda engine, scheduler: engine.apply(work(scheduler, "new", 7)),
+    "apply objects": lambda engine, _: engine.apply(GANG),
+    "delete": lambda engine, scheduler: engine.delete(work(scheduler, "low")),
+    "delete an object": lambda engine, _: engine.delete(engine.core.node("n0")),
+    "a watch's deletion": lambda engine, scheduler: engine.apply({"type": "DELETED", "object": work(scheduler, "low")}),
+    "finish": lambda engine, _: engine.finish("low"),
+    "fail": lambda engine, _: engine.fail("low"),
+    "evict": lambda engine, _: engine.evict("low"),
+    "drain": lambda engine, _: engine.drain("n0"),
+    "advance": lambda engine, _: engine.advance(10),
+    "step": lambda engine, _: engine.step(),
+    "run_ready": lambda engine, _: engine.run_ready(),
+    "run_until": lambda engine, _: engine.run_until(timedelta(seconds=10)),
+    "run": lambda engine, _: engine.run(),
+    "reconfigure": lambda engine, _: engine.reconfigure(evolve(engine.config)),
+}
+
+
+def interrupted(call, *arguments, at=None):
+    """Press Ctrl-C at that one of the points where Python looks for signals. Return how many points there were."""
+    points = 0
+
+    def count(frame, event, _):
+        nonlocal points
+        # Python ignores an exception in a generator that it is dropping, or in the callback of a weak reference.
+        is_ignored = frame.f_code.co_flags & inspect.CO_GENERATOR or "gangsched" not in frame.f_code.co_filename
+        if event in ("call", "c_return") and not is_ignored:
+            points += 1
+            if points == at:
+                raise KeyboardInterrupt
+
+    sys.setprofile(count)
+    try:
+        call(*arguments)
+    except KeyboardInterrupt:
+        assert points == at
+    finally:
+        sys.setprofile(None)
+    return points
+
+
+def result(engine):
+    reports = [(report.time, report.decisions) for report in engine.run()]
+    return reports, engine.now, engine.bindings, engine.evicted, list(engine.cluster.pods), engine.warnings
+
+
+@pytest.mark.parametrize("seed", seeds(1, 30))
+@pytest.mark.parametrize("scheduler", SCHEDULERS)
+@pytest.mark.parametrize("name", CALLS)
+def test_an_interrupted_call_disables_the_engine_or_is_made_wholly_or_not_at_all(name, scheduler, seed):
+    rng, unbroken = random.Random(f"{name} {scheduler} {seed}"), busy(scheduler).fork()
+    points = interrupted(CALLS[name], unbroken, scheduler)
+    allowed = cache(lambda: (result(unbroken), result(busy(scheduler).fork())))
+    for at in (rng.randint(1, points), rng.randint(1, points), points - rng.randrange(min(points, 20))):
+        engine = busy(scheduler).fork()
+        interrupted(CALLS[name], engine, scheduler, at=at)
+        if "is unusable" in repr(engine):
+            for call in CALLS.values():
+                with pytest.raises(GangschedError, match=r"failed earlier \(KeyboardInterrupt\).* fork"):
+                    call(engine, scheduler)
+        else:
+            assert result(engine) in allowed(), at
+
+
+# --- refusals ---------------------------------------------------------------------------------------------------------
+
+
+def remembered(scheduler):
+    """Manifests that each leave something in the reader."""
+    spec = kueue_manifests.template()["spec"]
+    dumped = {"name": "seen", "uid": "0a1b2c3d-0000-4000-8000-000000000001", "resourceVersion": "1"}
+    event = {"involvedObject": {"kind": "Pod", "name": "seen"}, "type": "Warning", "reason": "Failed", "message": "no"}
+    return [
+        work(scheduler, "new"),
+        *(work("kube", f"paused{n}", suspended=True) for n in range(3)),
+        work("kube", "set", kind="statefulset"),
+        manifest(VOLCANO_API, "PodGroup", "group", spec={"minMember": 2}),
+        manifest(VOLCANO_API, "Queue", "c", spec={"weight": 2}),
+        manifest("scheduling.k8s.io/v1", "PriorityClass", "usual", value=3, globalDefault=True),
+        manifest("node.k8s.io/v1", "RuntimeClass", "kata", handler="kata"),
+        manifest("v1", "LimitRange", "limits", spec={"limits": [{"type": "Container", "default": {"cpu": "1"}}]}),
+        manifest("v1", "ConfigMap", "settings"),
+        manifest("v1", "Event", "event", lastTimestamp="2026-03-01T00:00:00Z", **event),
+        manifest("v1", "Pod", "", spec=spec, metadata={"generateName": "any-"}),
+        manifest("v1", "Pod", "", spec=spec, metadata={**dumped, "creationTimestamp": "2026-03-01T00:00:00Z"}),
+        *kueue_manifests.queue("d", 4),
+        make_node("built").obj(),
+    ]
+
+
+def checkpoint(engine, folder):
+    engine.save(folder / "saved")
+    return json.dumps(json.loads(gzip.decompress((folder / "saved").read_bytes()))["content"])
+
+
+@pytest.mark.parametrize("seed", seeds(4, 40))
+@pytest.mark.parametrize("scheduler", SCHEDULERS)
+def test_a_refused_call_leaves_the_checkpoint_as_it_was(scheduler, seed, tmp_path):
+    rng, engine, good = random.Random(f"{scheduler} {seed}"), busy(scheduler).fork(), remembered(scheduler)
+    engine.apply(rng.sample(good, 8))
+    engine.fork()  # the first copy brings the table of nodes up to date
+    before = checkpoint(engine, tmp_path)
+    bad_pool = Pool(name="pool", template=make_node("n").obj(), min=2, max=1)
+    for call, bad in [
+        (engine.apply, work(scheduler, "typo", pods="two")),
+        (engine.apply, work(scheduler, "low", 9)),  # a job's template cannot change
+        (engine.apply, rng.choice((bad_pool, 7, "absent.yaml"))),
+        (engine.delete, "absent"),
+    ]:
+        with pytest.raises(GangschedError):
+            call(rng.sample(good, 10), bad)
+    with pytest.raises(GangschedError, match="Pool/pool"):
+        engine.apply(GANG, bad_pool)
+    assert checkpoint(engine, tmp_path) == before

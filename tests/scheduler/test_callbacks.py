@@ -1,0 +1,60 @@
+"""What a user's callbacks, and the objects that a user holds, may do to an engine."""
+
+from datetime import timedelta
+
+import pytest
+
+from gangsched import Engine
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+
+
+@pytest.fixture
+def engine():
+    engine = Engine()
+    engine.apply(make_node("n").capacity(cpu=8, pods=110).obj(), make_pods(3, "p").requests(cpu=1).obj())
+    return engine
+
+
+@pytest.mark.parametrize("problem", [ValueError, KeyboardInterrupt])
+def test_an_exception_of_a_listener_of_events_or_of_a_generator_is_harmless(engine, problem):
+    def fail(*_):
+        engine.on_report.clear()
+        raise problem
+
+    engine.on_report.append(fail)
+    for call in (engine.run, lambda: engine.run_until(0, fail), lambda: engine.apply(fail() for _ in "a")):
+        with pytest.raises(problem):
+            call()
+    engine.run()
+    assert len(engine.bindings) == 3
+
+
+def test_the_clock_stays_where_a_listener_has_advanced_it(engine):
+    engine.on_report.append(lambda report: engine.advance(2))
+    engine.run_until(timedelta(seconds=3))
+    assert engine.now == 6 * 10**9
+
+
+def test_a_listener_may_remove_itself(engine):
+    seen = []
+    engine.on_report += [lambda report: engine.on_report.pop(0), seen.append]
+    assert engine.run() == seen
+
+
+def test_held_bindings_follow_a_reconfigured_engine_but_not_its_fork(engine):
+    held = engine.bindings
+    engine.step()
+    engine.reconfigure(engine.config)
+    engine.run()
+    engine.finish("p-0")
+    engine.fork().finish("p-1")
+    assert list(held) == ["default/p-1", "default/p-2"]
+
+
+@pytest.mark.parametrize("make", [make_pod, make_node, make_pod_group, make_composite_pod_group])
+def test_an_edit_of_a_built_object_reaches_no_later_one(make):
+    builder = make("a")
+    first, second = make_pods(2).obj()
+    for edited in (builder.obj(), first):
+        edited.labels["x"] = edited.annotations["x"] = "y"
+    assert not any(each.labels or each.annotations for each in (builder.obj(), make("b").obj(), second))
