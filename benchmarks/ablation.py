@@ -20,7 +20,6 @@ from benchmarks import ablation_cases as cases
 from benchmarks import job_tables
 from benchmarks.ablation_cases import Case, Cycles, replay
 from benchmarks.job_tables import HIERARCHICAL_DRF, PREEMPT, backlog, with_priorities
-from benchmarks.replay_retries import NO_GROUPS, NotFirstNode
 from benchmarks.switches import OFF
 from gangsched.bench import racks, workloads
 from gangsched.bench.sizes import Sizes
@@ -38,6 +37,7 @@ Smaller gains are always repeated, because the noise of one pair can hide them.
 """
 SMALL_JOBS = (1, 1, 1, 1, 2, 4, 8, 16)
 WIDE_JOBS = (*SMALL_JOBS, 32, 64)
+NO_GROUPS = dict.fromkeys(("GenericWorkload", "TopologyAwareWorkloadScheduling", "CompositePodGroup"), False)
 
 SINGLE_PODS = Cycles(workloads.basic, Sizes(5000, 5000))
 RACK_GANGS = Cycles(workloads.gangs_in_racks, Sizes(5000, 750, 0, 4))
@@ -50,7 +50,7 @@ class Gain(NamedTuple):
 
 
 def gains() -> Iterator[Gain]:
-    """A case for each accelerator of docs/contribute/design.md."""
+    """A case for each accelerator of docs/contribute/accelerators.md."""
     yield Gain("columns", "single pods on 5,000 nodes; plans are off too", SINGLE_PODS)
     yield Gain("plans", "gangs of 1,000 on 5,000 nodes", Cycles(workloads.gangs, Sizes(5000, 6, 0, 1000)))
     yield Gain("scan", "single pods on 5,000 nodes, 10 % sampling", evolve(SINGLE_PODS, percentage=10))
@@ -143,6 +143,11 @@ class SignedFilter(Filter):
 
     def sign_pod(self, pod: Pod) -> tuple[()]:
         return ()
+
+
+class NotFirstNode(SignedFilter):
+    def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
+        return unresolvable("reserved") if node.name.endswith("1") else None
 
 
 class Reserve:

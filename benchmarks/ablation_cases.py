@@ -13,9 +13,9 @@ from typing import Any
 
 from attrs import evolve, frozen
 
+from benchmarks.engine.volcano_sessions import gang, node, template
 from benchmarks.job_tables import Job
-from benchmarks.trace_shapes import tree_trace
-from benchmarks.volcano_sessions import gang, node, template
+from benchmarks.replays.trace_shapes import tree_trace
 from gangsched import Engine, Host, Scheduler, replay_trace
 from gangsched.bench.nodes import HOSTNAME
 from gangsched.bench.sizes import Sizes

@@ -18,6 +18,10 @@ from gangsched_framework.state.node_info import NodeInfo
 
 EXAMPLES = Path(__file__).resolve().parents[1] / "examples"
 PRIORITIES = (0, 0, 0, 100, 100, 1000)
+BACKLOG = 5400
+"""The jobs of a table in which over 5,000 wait at once."""
+GAP = 86_400
+"""Seconds for the jobs that had to wait, or were preempted, to end before the next copy of the table starts."""
 _FIRST_JOB = 4000
 """The example starts on an empty cluster. From this job on, it is busy."""
 
@@ -71,6 +75,24 @@ def backlog(count: int, gpus: Sequence[int], demand: int, queues: int = 8, *, cp
         }
         jobs.append({**job, "cpus": round(draw.uniform(1, 12), 3)} if cpus else job)
     return jobs
+
+
+def repeated(jobs: Sequence[Job], times: int) -> list[Job]:
+    period = max(job["submit"] + job["duration"] for job in jobs) + GAP
+    return [{**job, "submit": job["submit"] + copy * period} for copy in range(times) for job in jobs]
+
+
+def all_at_once(count: int, queues: int) -> list[Job]:
+    """Nearly all of them wait."""
+    return [
+        {
+            "submit": 0,
+            "duration": 600 + number % 97,
+            "gpus": 2 ** (number // queues % 4),
+            "queue": f"q{number % queues}",
+        }
+        for number in range(count)
+    ]
 
 
 def write_csv(path: Path, jobs: Sequence[Job]) -> None:

@@ -3,7 +3,7 @@
     python -m benchmarks.performance_page [--write]
 
 It prints each table. --write also puts them into the page, between their markers.
-The gains of the accelerators go into benchmarks/README.md instead, since only contributors need them.
+The gains of the accelerators go into docs/contribute/accelerators.md instead, since only contributors need them.
 """
 
 from __future__ import annotations
@@ -26,24 +26,17 @@ from typing import Any
 
 import numpy as np
 
-from benchmarks import (
-    ablation,
-    device_claims,
-    dump_loading,
-    forking,
-    job_tables,
-    loading,
-    replay_causes,
-    replay_scale,
-    why_cost,
-)
+from benchmarks import ablation, job_tables
+from benchmarks.engine import device_claims, forking
+from benchmarks.inputs import dump_loading, loading, why_cost
+from benchmarks.replays import replay_scale
 from gangsched import Engine, __version__, replay_trace
 from gangsched.bench.cases import find
 from gangsched.gc_tuning import calm_collector
 
 ROOT = Path(__file__).resolve().parents[1]
 PAGE = ROOT / "docs/reference/performance.md"
-README = ROOT / "benchmarks/README.md"
+ACCELERATORS = ROOT / "docs/contribute/accelerators.md"
 ROUNDS = 3
 Rows = Iterator[Sequence[str]]
 """A table, its heading first."""
@@ -169,7 +162,7 @@ def options(folder: Path) -> Rows:
 
 def additions(folder: Path) -> Rows:
     jobs = job_tables.philly(2000)
-    backlog = job_tables.backlog(replay_causes.BACKLOG, ablation.SMALL_JOBS, demand=20_000)
+    backlog = job_tables.backlog(job_tables.BACKLOG, ablation.SMALL_JOBS, demand=20_000)
     yield "Jobs", "Policy", "Change", "Times the CPU"
     for about, table, policy, change, changed in (
         ("a backlog of 5,000", backlog, "fifo", "`--causes`", {"causes": True}),
@@ -261,7 +254,7 @@ def pages_with(parts: Mapping[str, str]) -> dict[Path, str]:
     for_contributors = {gains.__name__: for_users.pop(gains.__name__)}
     return {
         path: rewritten(path.read_text(encoding="utf-8"), own)
-        for path, own in ((PAGE, for_users), (README, for_contributors))
+        for path, own in ((PAGE, for_users), (ACCELERATORS, for_contributors))
     }
 
 

@@ -12,7 +12,7 @@ GAINS = {each.accelerator: each for each in ablation.gains()}
 
 
 def test_every_documented_accelerator_has_a_switch_and_a_case():
-    page = (ROOT / "benchmarks/README.md").read_text(encoding="utf-8").lower()
+    page = (ROOT / "docs/contribute/accelerators.md").read_text(encoding="utf-8").lower()
     table = page.partition("| accelerator | idea | not used |")[2].partition("\n\n")[0]
 
     assert {name.lower() for name in GAINS} == set(re.findall(r"^\| (.+?) \|", table, re.MULTILINE))

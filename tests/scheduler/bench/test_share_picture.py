@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from xml.etree import ElementTree
 
-from benchmarks.share_picture import Run, picture, table
+from benchmarks.figures.share_picture import Run, picture, table
 
 SERIES = """\
 time,queue,resource,allocated,deserved,share

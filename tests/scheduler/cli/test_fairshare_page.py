@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.share_picture import Run
+from benchmarks.figures.share_picture import Run
 from gangsched.manifests import read_files
 from gangsched_framework.objects import Queue
 from tests.scheduler.cli.command import gangsched

@@ -7,7 +7,7 @@ import yaml
 from attrs import evolve
 from click.testing import CliRunner
 
-from benchmarks.dump_loading import node, pod
+from benchmarks.inputs.dump_loading import node, pod
 from gangsched.cli.run import run
 from gangsched.config import load_config
 from gangsched.manifests import Decoder, InputError, read_files

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 import scipy  # it loads scipy.stats on first use, which takes seconds
 
-from benchmarks.false_winners import null_comparison
+from benchmarks.figures.false_winners import null_comparison
 from gangsched import compare, replay_trace, sweep
 from gangsched.experiments.judging.days import Days
 from gangsched.experiments.judging.effects import Values, paired_effect

@@ -2,8 +2,8 @@
 
 import pytest
 
+from benchmarks.replays.trace_shapes import tree_trace
 from benchmarks.switches import OFF
-from benchmarks.trace_shapes import tree_trace
 from gangsched import Engine, replay_trace
 from gangsched_framework.api import unresolvable
 from gangsched_framework.testing import make_node, make_pod, make_pod_group

@@ -4,8 +4,8 @@ from random import Random
 
 import pytest
 
+from benchmarks.replays.trace_shapes import TOLERATION, tree_trace
 from benchmarks.switches import OFF
-from benchmarks.trace_shapes import TOLERATION, tree_trace
 from gangsched import Engine, engine_at, replay_trace
 from gangsched.engine.accel.retries.no_space import NoSpace
 from gangsched.engine.kube.group_cycle import GroupCycle

@@ -1,6 +1,6 @@
 """CPU time of event traces with gangs and trees, and of an embedded engine under bursts.
 
-    python -m benchmarks.trace_shapes [SHAPE...]
+    python -m benchmarks.replays.trace_shapes [SHAPE...]
 
 Each shape runs at a tenth of its size and at its full size. The last column says how many times the CPU time grew.
 """

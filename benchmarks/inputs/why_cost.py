@@ -1,7 +1,7 @@
 """CPU time of ``gangsched why`` for a blocked gang.
 
-python benchmarks/why_cost.py [NODES]           on the dumps of ``busy_dump.py``, against the list of all waiting jobs
-python benchmarks/why_cost.py --large [NODES]   for a large gang in plain manifests, against ``gangsched run``
+python -m benchmarks.inputs.why_cost [NODES]           on the dumps of ``busy_dump.py``, against listing all jobs
+python -m benchmarks.inputs.why_cost --large [NODES]   for a large gang in manifests, against ``gangsched run``
 """
 
 from __future__ import annotations
@@ -15,8 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from benchmarks.busy_dump import SYSTEMS, BusyDump
+from benchmarks.inputs.busy_dump import SYSTEMS, BusyDump
 
 GOAL, LARGE_GOAL = 2.5, 3
 GPU = "nvidia.com/gpu"

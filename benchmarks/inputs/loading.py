@@ -1,6 +1,6 @@
 """What reading pods from one file costs beside the parser alone: CPU microseconds per pod.
 
-    .venv/bin/python benchmarks/loading.py [--pods N] [--rounds R]
+    python -m benchmarks.inputs.loading [--pods N] [--rounds R]
 
 ``parser``: the file's bytes through json, or through libyaml's events, and nothing made of them. ``load``: the file to
 objects, checked and defaulted, as ``gangsched run -f`` reads it.

@@ -1,6 +1,6 @@
 """How the CPU time and memory of a replay grow with the number of jobs.
 
-    python benchmarks/replay_scale.py [--jobs N] [options of gangsched replay]
+    python -m benchmarks.replays.replay_scale [--jobs N] [options of gangsched replay]
 
 It replays a tenth of N generated jobs and then all N, at the same load, each with a run folder and JSON output.
 Goals under --policy fifo, the default: ten times the jobs cost at most 11 times the CPU, and a million fit in 800 MB.

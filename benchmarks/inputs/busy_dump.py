@@ -13,8 +13,8 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from benchmarks import dump_loading
-from benchmarks.dump_loading import Manifest, moment
+from benchmarks.inputs import dump_loading
+from benchmarks.inputs.dump_loading import Manifest, moment
 
 SYSTEMS = ("kube", "volcano", "kueue")
 GPU, KUEUE, VOLCANO, TEAMS = "nvidia.com/gpu", "kueue.x-k8s.io", "scheduling.volcano.sh/v1beta1", 20

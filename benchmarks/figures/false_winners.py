@@ -1,6 +1,6 @@
 """How often ``compare`` names a winner where there is none, on histories with weekends and a rising load.
 
-    python -m benchmarks.false_winners [--histories 200] [--days 14]
+    python -m benchmarks.figures.false_winners [--histories 200] [--days 14]
 
 Two teams draw their jobs from one process, and swap their weights. By symmetry, nothing changes for all jobs together.
 """

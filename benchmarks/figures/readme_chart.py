@@ -1,6 +1,6 @@
 """Draws the chart of docs/guides/studies.md from the output of that page's study of gangs.
 
-gangsched compare … -o json | python benchmarks/readme_chart.py > docs/resamples.svg
+gangsched compare … -o json | python -m benchmarks.figures.readme_chart > docs/resamples.svg
 """
 
 from __future__ import annotations

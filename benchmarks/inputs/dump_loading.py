@@ -1,6 +1,6 @@
 """What reading a JSON cluster dump costs, compared with ``json.load``. The goal is at most 4 times its CPU time.
 
-    python benchmarks/dump_loading.py [--pods N]
+    python -m benchmarks.inputs.dump_loading [--pods N]
 
 The dump is generated, with 30 pods for each node. It is also read at a quarter of the size, to show how memory grows.
 Each measurement runs in a process of its own.

@@ -16,7 +16,7 @@ from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO
 
-EXAMPLES = Path(__file__).parents[1] / "examples"
+EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
 def timed(work):

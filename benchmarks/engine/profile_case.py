@@ -1,6 +1,6 @@
 """Where the time of a case goes: shares by sampling CPU time, calls per pod by cProfile.
 
-    .venv/bin/python benchmarks/profile_case.py CASE… [--top N] [--seconds S]
+    python -m benchmarks.engine.profile_case CASE… [--top N] [--seconds S]
 
 cProfile alone misleads here: it charges small functions for being called, and on a busy machine whoever happens to run
 when the process is put aside. So the shares come from a CPU-time timer (about one sample a millisecond at best), and

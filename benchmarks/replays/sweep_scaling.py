@@ -5,7 +5,7 @@ from pathlib import Path
 
 from gangsched import sweep
 
-TRACE = Path(__file__).parent.parent / "examples" / "philly-10-days.csv.gz"
+TRACE = Path(__file__).parents[2] / "examples" / "philly-10-days.csv.gz"
 
 
 def timed(processes):

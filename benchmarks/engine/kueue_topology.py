@@ -1,27 +1,23 @@
 """What it costs Kueue to place a job in a Topology, as the cluster grows.
 
-    python -m benchmarks.kueue_topology [--rounds 3] [--jobs 10000] [CASE ...]
+    python -m benchmarks.engine.kueue_topology [--rounds 3]
 
-placement: The cluster has racks of 20 nodes of 8 GPUs, in blocks of 5 racks. Admitted jobs hold half of its GPUs.
+The cluster has racks of 20 nodes of 8 GPUs, in blocks of 5 racks. Admitted jobs hold half of its GPUs.
 Each figure is the median CPU time in which Kueue judges one job of 64 pods: its flavors, its quota and its place.
 Goal: ten times the nodes cost at most 10 times as much.
-
-replay: The median CPU time of a replay on 312 nodes in racks of 8, without start-up. It repeats 1,000 Philly jobs, and
-each requires a rack. Goal: kueue-topology costs at most 2 times as much as kueue.
 """
 
 from __future__ import annotations
 
+import argparse
 from statistics import median
 from time import process_time
 from typing import Any
 
-from benchmarks import job_tables, replay_growth
 from gangsched import Engine
 
 API, GPU = "kueue.x-k8s.io/v1beta2", "nvidia.com/gpu"
 BLOCK, RACK, HOST = "example.com/block", "example.com/rack", "kubernetes.io/hostname"
-CASES = ("placement", "replay")
 SIZES, REPEATS = (500, 5000), 200
 REQUESTS = {"required": RACK, "preferred": HOST, "unconstrained": "true"}
 
@@ -77,29 +73,14 @@ def cost(engine: Engine, mode: str, rounds: int) -> float:
     return median(costs)
 
 
-def placement(rounds: int) -> None:
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rounds", type=int, default=3)
+    rounds = parser.parse_args().rounds
     engines = [half_full(nodes) for nodes in SIZES]
     for mode in REQUESTS:
         small, large = (cost(engine, mode, rounds) for engine in engines)
         print(f"{mode}: {small * 1e3:.2f} ms -> {large * 1e3:.2f} ms: {large / small:.1f} times (goal 10)")
-
-
-def replay(count: int, rounds: int) -> None:
-    jobs = replay_growth.repeated(job_tables.philly(1000), max(1, count // 1000))
-    options = [
-        {"nodes": "312x8gpu,rack=8", "topology": "rack", "policy": policy} for policy in ("kueue", "kueue-topology")
-    ]
-    replay_growth.cost(jobs[:20], options[1], 1)  # imports the modules
-    base, placed = (replay_growth.cost(jobs, each, rounds) for each in options)
-    print(f"replay of {len(jobs):,} jobs: {base} -> {placed}: {placed.seconds / base.seconds:.1f} times (goal 2)")
-
-
-def main() -> None:
-    asked = replay_growth.arguments(__doc__, CASES)
-    if "placement" in (asked.cases or CASES):
-        placement(asked.rounds)
-    if "replay" in (asked.cases or CASES):
-        replay(asked.jobs, asked.rounds)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """A pod with one device claim, compared with a plain pod. The goal is at most 30 times on 5,000 nodes.
 
-python -m benchmarks.device_claims
+python -m benchmarks.engine.device_claims
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """CPU time of a replay of one Job with many completions, half of them in parallel, on four slots.
 
-    python -m benchmarks.job_completions [--policy kube] [--indexed] [--plain] [--small 800] [--rounds 3]
+    python -m benchmarks.replays.job_completions [--policy kube] [--indexed] [--plain] [--small 800] [--rounds 3]
 
 Goal: ten times the completions cost at most 12 times as much. ``--plain`` expands the whole Job after each end.
 """

@@ -1,6 +1,6 @@
 """CPU time and peak memory of reading a list of Kueue's Workloads, up to its jobs. Each size has its own process.
 
-    python benchmarks/workload_lists.py [--jobs 100000] [--yaml] [--beside PYTHON]
+    python -m benchmarks.inputs.workload_lists [--jobs 100000] [--yaml] [--beside PYTHON]
 
 The goals: ten times the Workloads take about ten times as long, and 100,000 take less than 2 GB.
 With --beside, a third of the Workloads run or wait, and that Python's gangsched reads the list in which all have
@@ -21,7 +21,7 @@ from typing import Any
 
 import yaml
 
-WEEK = runpy.run_path(str(Path(__file__).resolve().parents[1] / "examples" / "quota-change" / "week.py"))
+WEEK = runpy.run_path(str(Path(__file__).resolve().parents[2] / "examples" / "quota-change" / "week.py"))
 READ = """
 import resource, sys, time
 from gangsched.traces.complaints import Complaints

@@ -1,6 +1,6 @@
 """How far apart what queues hold and what they deserve are, over the time of replays: figures, and a picture of them.
 
-    .venv/bin/python benchmarks/share_picture.py RESOURCE SVG NAME=RUN_FOLDER…
+    python -m benchmarks.figures.share_picture RESOURCE SVG NAME=RUN_FOLDER…
 
 A run folder is what ``gangsched replay --out`` writes; its ``queues.csv`` and ``summary.json`` are read. *Beyond*:
 what queues hold above what they deserve, summed over the queues. *Short*: what they deserve and do not hold.
