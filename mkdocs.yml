@@ -94,5 +94,5 @@ nav:
   - docs/reference/performance.md
   - SECURITY.md
   - CHANGELOG.md
-- Contribute: [CONTRIBUTING.md, docs/contribute/design.md, docs/contribute/testing.md]
+- Contribute: [CONTRIBUTING.md, docs/contribute/design.md, docs/contribute/accelerators.md, docs/contribute/testing.md]
 not_in_nav: "README.md"     # of each source folder
