@@ -55,7 +55,7 @@ class CliqueSet(NamedTuple):
     constraint: Constraint | None
     scheduler: str
     priority_class: str
-    priority_path: Path
+    priority_path: tuple[str, ...]
     kai_queue: str
     volcano_queue: str
 
