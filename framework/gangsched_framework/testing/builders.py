@@ -16,7 +16,7 @@ from typing import Any, Literal, Self, TypeVar
 
 from attrs import evolve, frozen
 
-from gangsched_framework.durations import nanoseconds
+from gangsched_framework.durations import nanoseconds, timedelta_as_text
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Condition, ContainerImage, Node, Pod, PodGroup, Taint
@@ -288,8 +288,8 @@ class _PodShape:
     def label(self, key: str, value: str) -> Self:
         return self._with(labels={**self._pod.labels, key: value})
 
-    def annotation(self, key: str, value: str) -> Self:
-        return self._with(annotations={**self._pod.annotations, key: value})
+    def annotation(self, key: str, value: str | timedelta) -> Self:
+        return self._with(annotations={**self._pod.annotations, key: timedelta_as_text(value)})
 
     def gate(self, *names: str) -> Self:
         """Add scheduling gates to the pod."""

@@ -11,7 +11,7 @@ from typing import Any, Generic, Literal, Self, TypeVar
 
 from attrs import evolve, frozen
 
-from gangsched_framework.durations import nanoseconds
+from gangsched_framework.durations import nanoseconds, timedelta_as_text
 from gangsched_framework.objects import CompositePodGroup, Condition, PodGroup
 from gangsched_framework.testing.checked import checked, checked_call
 from gangsched_framework.words import ConditionStatus, PreemptionPolicy
@@ -66,8 +66,8 @@ class _GroupBuilder(Generic[_Group]):
     def label(self, key: str, value: str) -> Self:
         return self._with(labels={**self._group.labels, key: value})
 
-    def annotation(self, key: str, value: str) -> Self:
-        return self._with(annotations={**self._group.annotations, key: value})
+    def annotation(self, key: str, value: str | timedelta) -> Self:
+        return self._with(annotations={**self._group.annotations, key: timedelta_as_text(value)})
 
     def created(self, time: int | timedelta) -> Self:
         return self._with(creation_timestamp=nanoseconds(time))

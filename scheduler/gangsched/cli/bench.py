@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
 
 import click
 from attrs import evolve
@@ -21,10 +23,22 @@ from gangsched.cli.output import print_document
 from gangsched.documents.columns import columns
 from gangsched.notes import as_warning, print_note
 from gangsched.traces.cluster.nodes import MOST_NODES
+from gangsched_framework.durations import SECOND, parse_duration
 from gangsched_framework.errors import GangschedError, on_one_line
 
 _OUTPUTS = ("table", "json", "dataitems")
 _MORE_ORACLE = 10
+
+
+class _Seconds(click.FloatRange):
+    """A number of seconds, which may also be written as a duration."""
+
+    name = "number of seconds or duration"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        with suppress(ValueError):
+            value = parse_duration(str(value)) / SECOND
+        return super().convert(value, param, ctx)
 
 
 @click.command()
@@ -61,10 +75,10 @@ _MORE_ORACLE = 10
 @click.option(
     "--limit",
     metavar="SECONDS",
-    type=click.FloatRange(min=0, min_open=True),
+    type=_Seconds(min=0, min_open=True),
     default=10.0,
     show_default=True,
-    help="Stop a run after this many seconds, with a warning.",
+    help="Stop a run after this many seconds, or a duration such as 2m, with a warning.",
 )
 @click.option("-o", "--output", type=Words(_OUTPUTS), default="table", show_default=True)
 @plugin_option

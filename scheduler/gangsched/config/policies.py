@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import cast, get_args
 
 from attrs import evolve, frozen
@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 from gangsched.config.model import SchedulerConfig
 from gangsched.engine.model.settings import Retry
 from gangsched_framework.errors import ConfigurationError, did_you_mean
+from gangsched_framework.objects import Pod
 from gangsched_framework.profile import POINTS, PluginRef, Profile
 from gangsched_framework.registry import Registry
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO, VOLCANO
@@ -119,3 +120,17 @@ def _with_preset(profile: Profile, policy: str, registry: Registry, origins: dic
         args[names.HDRF] = {**args.get(names.HDRF, {}), "mode": "paper"}
         origins[mode] = origin
     return evolve(profile, points=points, args=args)
+
+
+def policy_unused_by_sessions(config: SchedulerConfig, pods: Iterable[Pod]) -> list[str]:
+    """Return a warning if Volcano's sessions, which have started, take pods from the plugins of the given policy."""
+    policy = config.overrides.policy if config.overrides else None
+    if policy is None or not POLICIES[policy].plugins:
+        return []
+    # Without a configuration of Volcano, only one of its pods can have started the sessions.
+    if config.volcano is not None and not any(pod.scheduler_name == VOLCANO for pod in pods):
+        return []
+    return [
+        f"the policy {policy} has no effect on pods with schedulerName {VOLCANO}, because Volcano's sessions schedule "
+        "them; choose their plugins in a volcano-scheduler.conf, or give the pods another scheduler"
+    ]

@@ -9,6 +9,8 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched.config.policies import policy_unused_by_sessions
+from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.stage_log import unlogged
 from gangsched.host.server.sources import Source, flat
 from gangsched.manifests.reading.unchecked import text_at
@@ -97,7 +99,10 @@ def whatif(trial: Trial, unchanged: Simulator, changed: Simulator) -> WhatIf:
         fork.core.tracer.on = False
         fork.api_server.stop_clock()  # the question is about now, so no job ends
         fork.api_server.forget_evictions()
-    earlier, finished = unchanged.surprises, FinishedPods(changed.api_server.workloads.finished_pods.values())
+    # An ignored policy also decides this answer, so that warning is repeated.
+    of_policy = policy_unused_by_sessions(unchanged.config, Inspector(unchanged.core).pods.values())
+    earlier = [text for text in unchanged.surprises if text not in of_policy]
+    finished = FinishedPods(changed.api_server.workloads.finished_pods.values())
     try:
         result = run_trial(trial, unchanged, changed, finished)
     except InputError as error:

@@ -17,6 +17,7 @@ from gangsched.experiments.running.policies import listed
 from gangsched.replay.options import ReplayOptions
 from gangsched.replay.results.tables import Row
 from gangsched.traces.cluster.added_nodes import added_nodes
+from gangsched.traces.in_memory import unnested
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.objects import Node
 
@@ -109,7 +110,7 @@ def distinct_seeds(seeds: Any) -> list[int | None]:
 def by_name(given: Any, kind: str) -> dict[str | None, Any]:
     """Name -> trace or cluster. ``given`` is a single one, a list of them, or a dict that names them."""
     if isinstance(given, Mapping) and given.keys().isdisjoint(_MANIFEST_KEYS) and all(map(_is_whole, given.values())):
-        return {str(name): each for name, each in given.items()}
+        return {str(name): unnested(each) for name, each in given.items()}
     is_table = hasattr(given, "itertuples") or getattr(getattr(given, "dtype", None), "names", None)
     inputs = [given] if is_table or isinstance(given, Mapping) else listed(given)
     if not is_table and not isinstance(given, Mapping) and not all(map(_is_whole, inputs)):
@@ -121,7 +122,7 @@ def by_name(given: Any, kind: str) -> dict[str | None, Any]:
         elif is_path(each):
             named[os.fspath(each)] = os.fspath(each)
         else:
-            named[f"<{kind} {number}>"] = each
+            named[f"<{kind} {number}>"] = unnested(each)
     return named
 
 

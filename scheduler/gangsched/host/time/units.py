@@ -1,8 +1,9 @@
-"""Notices a time that was probably meant as seconds, where ``Engine.run_until`` takes nanoseconds."""
+"""The messages for a time of ``Engine.run_until`` that has passed, or that was probably meant as seconds."""
 
 from __future__ import annotations
 
-from gangsched_framework.durations import SECOND
+from gangsched_framework.durations import SECOND, go_duration
+from gangsched_framework.errors import GangschedError
 
 _MILLISECOND = SECOND // 1000
 _THREE_YEARS_IN_SECONDS = 100_000_000
@@ -24,3 +25,11 @@ def seconds_warning(time: int, now: int) -> str:
     else:
         return ""
     return f"run_until takes nanoseconds, so this call moves the clock by {step:,} ns; for seconds, pass {meant}"
+
+
+def in_the_past(time: int, now: int) -> GangschedError:
+    """Return the error for a ``time`` before ``now``. Callers seldom expect that ``run`` has moved the clock."""
+    return GangschedError(
+        f"run_until: time {time} is in the past; give {now} (engine.now) or later, in nanoseconds, as a timedelta or "
+        f'as text such as "{go_duration(now)}". run() moves the clock too; run_ready() schedules without moving it'
+    )

@@ -10,7 +10,7 @@ from gangsched.manifests.objects.nodes import read_node
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw, texts
 from gangsched.manifests.reading.names import DNS_LABEL, validate_labels
-from gangsched_framework.durations import parse_duration
+from gangsched_framework.durations import parse_duration, timedelta_as_text
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Node, Pool
 from gangsched_framework.values import UNSET
@@ -67,7 +67,7 @@ def is_spot(node: Node) -> bool:
 
 def _duration(value: Any, field: str) -> int:
     try:
-        return parse_duration(str(value))
+        return parse_duration(str(timedelta_as_text(value)))
     except ValueError:
         raise found(describe(value), "a duration such as 90s or 10m", field) from None
 
