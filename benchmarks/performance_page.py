@@ -30,6 +30,7 @@ from benchmarks import ablation, job_tables
 from benchmarks.engine import device_claims, forking
 from benchmarks.inputs import dump_loading, loading, why_cost
 from benchmarks.replays import replay_scale
+from benchmarks.replays.trace_shapes import tree_trace
 from gangsched import Engine, __version__, replay_trace
 from gangsched.bench.cases import find
 from gangsched.gc_tuning import calm_collector
@@ -163,11 +164,14 @@ def options(folder: Path) -> Rows:
 def additions(folder: Path) -> Rows:
     jobs = job_tables.philly(2000)
     backlog = job_tables.backlog(job_tables.BACKLOG, ablation.SMALL_JOBS, demand=20_000)
+    trees = list(tree_trace(50, nodes=0, widths=(2, 3)))
     yield "Jobs", "Policy", "Change", "Times the CPU"
     for about, table, policy, change, changed in (
         ("a backlog of 5,000", backlog, "fifo", "`--causes`", {"causes": True}),
         ("2,000 of the Philly example", jobs, "kube", "`--causes`", {"causes": True}),
         ("", jobs, "kube", "a [pool](pools.md) of 0 to 32 nodes", {"nodes": None, "pool": "0..32x8gpu"}),
+        ("1,000 of the Philly example", jobs[:1000], "fifo", "`at`, with no change", {"at": {"1h": lambda _: None}}),
+        ("a backlog of 50 trees", trees, "kube", "`--out`", {"out": folder / "run"}),
     ):
         plain = {"trace": table, "nodes": "32x8gpu", "policy": policy}
         ratios = (_replay_seconds(plain | changed) / _replay_seconds(plain) for _ in range(ROUNDS))
