@@ -87,6 +87,11 @@ class Sweep(ShownAsText):
         self.warnings = list(dict.fromkeys([*warnings, *self._own_advice]))
         self.reused = reused
         self.failures = [run for run in (*runs, *other_runs) if run["error"] is not None]
+        self.not_judged += (
+            f"{each.names[1]} cannot be compared with {each.names[0]}, because --at gives them different jobs"
+            for each in self._comparisons.values()
+            if each.pair(1).has_other_jobs
+        )
 
     @cached_property
     def settings(self) -> list[Row]:
@@ -104,7 +109,7 @@ class Sweep(ShownAsText):
 
         The goals are the conditions in the argument ``require``, such as ``queued_p90<=2h``. Without prices, cost is
         measured in node hours. If the sweep has several traces or loads, the chosen cluster and policy must meet the
-        goals for every trace and load.
+        goals for every trace and load. An item whose cost leaves out its late nodes is never the cheapest.
         """
         return None if self._choice.cheapest is None else self._choice.cheapest.row()
 
@@ -115,7 +120,7 @@ class Sweep(ShownAsText):
         The goals are the conditions in the argument ``require``, such as ``queued_p90<=2h``. When this is False,
         ``gangsched sweep`` exits with code 1.
         """
-        return not self._choice.goals or self.cheapest is not None
+        return not self._choice.goals or bool(self._choice.sufficient)
 
     @cached_property
     def verdict(self) -> list[str]:
@@ -156,6 +161,8 @@ class Sweep(ShownAsText):
                 by_seed.setdefault(setting_of(run), {})[run["seed"]] = run
         effects = []
         for setting, baseline in baselines_of(list(by_seed)).items():
+            if (outcome := self._comparisons.get(setting)) is not None and outcome.pair(1).has_other_jobs:
+                continue
             pairs = [(by_seed[baseline][seed], run) for seed, run in by_seed[setting].items()]
             labels = dict(zip(AXES, setting, strict=True)) | {"against": dict(zip(AXES, baseline, strict=True))}
             for metric in METRICS:
@@ -259,7 +266,7 @@ class Sweep(ShownAsText):
         only_if_used = ("part", "money", "resource_seconds")
         time = self._headline
         titles = {time.metric(each): f"{each} {time.key}".upper() for each in ("mean", "p90")}
-        if any(each.moves_against_headline(1, WEIGHTED_DELAY) for each in self._comparisons):
+        if any(each.moves_against_headline(1, WEIGHTED_DELAY) for each in self._comparisons.values()):
             titles[WEIGHTED_DELAY] = f"GPU-weighted {time.key}".upper()
         titles |= _OTHER_COLUMNS
         shown_anyway = {name for name in titles if METRICS[name].unit not in only_if_used} - {LOST_WORK}
@@ -294,7 +301,7 @@ class Sweep(ShownAsText):
         return [[*map(str.upper, axes), "AGAINST", f"mean {self._headline.noun}".upper()], *lines] if lines else []
 
     @cached_property
-    def _comparisons(self) -> list[Outcome]:
+    def _comparisons(self) -> dict[Setting, Outcome]:
         """A comparison of each setting with its baseline."""
         candidates = self._candidates
 
@@ -302,16 +309,16 @@ class Sweep(ShownAsText):
             parts = ((axis, _label(part)) for axis, part in zip(AXES, setting, strict=True) if axis in self._axes)
             return ", ".join(f"load {part}" if axis == "load" else part for axis, part in parts)
 
-        outcomes = (
-            self._choice.compared(candidates[baseline], candidates[setting], [name(baseline), name(setting)])
+        outcomes = {
+            setting: self._choice.compared(candidates[baseline], candidates[setting], [name(baseline), name(setting)])
             for setting, baseline in baselines_of(list(candidates)).items()
-        )
-        return [each for each in outcomes if each is not None]
+        }
+        return {setting: each for setting, each in outcomes.items() if each is not None}
 
     @cached_property
     def _priced(self) -> list[Prices]:
         """The prices of each setting that has any, which the means and effects would hide."""
-        return [prices for prices in map(Prices, self._comparisons) if prices.named(1)]
+        return [prices for prices in map(Prices, self._comparisons.values()) if prices.named(1)]
 
     @cached_property
     def _price_sentences(self) -> list[str]:

@@ -10,6 +10,7 @@ from attrs import field, frozen
 from gangsched.experiments.judging.figures import Figures, Measured, Value
 from gangsched.experiments.judging.goals import Goal, Replays, Verdict
 from gangsched.experiments.judging.outcome import Outcome
+from gangsched.experiments.judging.pairing import Pair
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.results.tables import Row
 
@@ -61,11 +62,18 @@ class Judged:
     candidate: Candidate
     verdicts: Sequence[Verdict]
     met_in: int
+    has_free_nodes: bool = False
+    """Whether its cost leaves out nodes that some other setting does not have."""
 
     @property
     def is_met(self) -> bool:
         meets_goals = bool(self.verdicts) and all(verdict["met"] for verdict in self.verdicts)
         return meets_goals and not self.candidate.queue_check.failures
+
+    @property
+    def may_win(self) -> bool:
+        """Whether it meets the goals at a cost that can be ranked."""
+        return self.is_met and not self.has_free_nodes
 
     @property
     def is_always_met(self) -> bool:
@@ -121,7 +129,12 @@ class Choice:
         met_in = sum(all(each["met"] for each in self._verdicts(ours, theirs)) for ours, theirs in pairs)
         if own.on_trace is None:
             return Judged(own, (), met_in)
-        return Judged(own, list(self._verdicts(own.on_trace, first.on_trace or _NO_FIGURES, pairs)), met_in)
+        verdicts = list(self._verdicts(own.on_trace, first.on_trace or _NO_FIGURES, pairs))
+        return Judged(own, verdicts, met_in, self._has_free_nodes(own.on_trace.whole, own.demand))
+
+    def _has_free_nodes(self, own: Measured, demand: tuple[str, float]) -> bool:
+        rivals = (each.on_trace.whole for each in self.candidates if each.on_trace and each.demand == demand)
+        return bool(own.free_nodes) and any(Pair(rival, own).understates(self.cost_metric) for rival in rivals)
 
     def _verdicts(
         self, own: Figures, first: Figures, pairs: Sequence[tuple[Figures, Figures]] = ()
@@ -162,6 +175,14 @@ class Choice:
         return [self.by_cost(group) for group in groups.values()]
 
     @cached_property
+    def sufficient(self) -> list[list[Judged]]:
+        """Return the results of each pair of cluster and policy that meets the goals for every trace and load."""
+        by_cluster: dict[object, list[Judged]] = {}
+        for each in self.judged:
+            by_cluster.setdefault((each.candidate.labels["policy"], each.candidate.labels["nodes"]), []).append(each)
+        return [settings for settings in by_cluster.values() if all(each.is_met for each in settings)]
+
+    @cached_property
     def cheapest(self) -> Judged | None:
         """Return the sweep's result for the cheapest pair of cluster and policy that always meets the user's goals.
 
@@ -169,17 +190,14 @@ class Choice:
         those replays, and its cost is that of its most expensive replay. The result is that replay of the cheapest
         qualifying pair, or None if no pair qualifies.
         """
-        by_cluster: dict[object, list[Judged]] = {}
-        for each in self.judged:
-            by_cluster.setdefault((each.candidate.labels["policy"], each.candidate.labels["nodes"]), []).append(each)
         dearest = [
             max(settings, key=lambda each: (round(self.cost_of(each), 6), each.candidate.labels["load"]))
-            for settings in by_cluster.values()
-            if all(each.is_met for each in settings)
+            for settings in self.sufficient
+            if all(each.may_win for each in settings)
         ]
         return next(iter(self.by_cost(dearest)), None)
 
     def ties_with(self, best: Judged, rivals: Sequence[Judged]) -> list[Judged]:
         """Return the other sweep results among ``rivals`` that meet the user's goals and cost the same as ``best``."""
         cost = round(self.cost_of(best), 6)
-        return [each for each in rivals if each is not best and each.is_met and round(self.cost_of(each), 6) == cost]
+        return [each for each in rivals if each is not best and each.may_win and round(self.cost_of(each), 6) == cost]

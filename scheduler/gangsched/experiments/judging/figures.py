@@ -34,6 +34,9 @@ class Measured(NamedTuple):
 
     ``without_day`` has, by metric and day, the value for the jobs that arrived on the other days.
     If there are ``unserved_jobs``, ``served`` has the metrics of the others.
+
+    ``added`` names the work among them that ``at`` has added, and is None if that is unknown. ``free_nodes`` are those
+    that the cost in ``metrics`` leaves out.
     """
 
     metrics: Row
@@ -41,6 +44,8 @@ class Measured(NamedTuple):
     without_day: Mapping[str, Mapping[int, float | None]] = {}
     unserved_jobs: Sequence[Unserved] = ()
     served: Row | None = None
+    added: Sequence[str] | None = ()
+    free_nodes: Sequence[str] = ()
 
     @property
     def unserved(self) -> int:
@@ -76,7 +81,8 @@ class Figures:
             by_day = {} if days is None else without_days(own, [days.of_jobs[position] for position in positions], only)
             unserved = [_unserved(run, at) for at in positions if not jobs[at].is_served]
             served = of_jobs([job for job in own if job.is_served], only) if unserved else None
-            return Measured(known or of_jobs(own, only), sum(job.is_stopped for job in own), by_day, unserved, served)
+            stopped = sum(job.is_stopped for job in own)
+            return Measured(known or of_jobs(own, only), stopped, by_day, unserved, served, _added(run, positions))
 
         members: dict[Value, list[int]] = {}
         for position, row in enumerate(run.whole_rows):
@@ -85,7 +91,7 @@ class Figures:
         if metrics is None:
             first, of_sizes, rest = with_sizes(run.metrics, run.whole_rows)
             metrics = first | of_sizes | rest
-        whole = measured(range(len(jobs)), metrics)
+        whole = measured(range(len(jobs)), metrics)._replace(free_nodes=tuple(run.free_nodes))
         if days is not None and run.excess_over_time is not None:
             borders = days.borders(min((job.created for job in jobs), default=0), run.load)
             of_excess = excess_without_days(metrics, run.excess_over_time, borders)
@@ -117,11 +123,26 @@ class Figures:
 
 
 def _measured(
-    metrics: Row, stopped: int, without_day: Row, unserved: Sequence[Any] = (), served: Row | None = None
+    metrics: Row,
+    stopped: int,
+    without_day: Row,
+    unserved: Sequence[Any] = (),
+    served: Row | None = None,
+    added: Sequence[str] | None = (),
+    free_nodes: Sequence[str] = (),
 ) -> Measured:
     """Read one row of a sweep's cache. Those of 0.5.0 end after ``without_day``."""
     by_number = {name: {int(day): each for day, each in own.items()} for name, own in without_day.items()}
-    return Measured(metrics, stopped, by_number, [Unserved(*job) for job in unserved], served)
+    jobs = [Unserved(*job) for job in unserved]
+    return Measured(
+        metrics, stopped, by_number, jobs, served, None if added is None else tuple(added), tuple(free_nodes)
+    )
+
+
+def _added(run: Run, positions: Sequence[int]) -> tuple[str, ...] | None:
+    if (added := run.added_jobs) is None:
+        return None
+    return tuple(sorted(name for position in positions for name in added.get(position, ()))) if added else ()
 
 
 def _unserved(run: Run, position: int) -> Unserved:

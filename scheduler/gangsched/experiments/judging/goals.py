@@ -33,8 +33,9 @@ class Verdict(TypedDict):
     """One goal, judged on the jobs that have ``value`` in the column ``by``, or on all jobs if it is None.
 
     ``never_placed`` and ``stopped`` count the jobs that miss the goal whatever ``measured`` is. ``baseline`` is the
-    first run's value, for a relative goal. ``limit`` is None if that run has none. ``stuck_in_both`` counts the jobs
-    that a relative goal leaves out, because the first run does not serve them either.
+    first run's value, for a relative goal. ``limit`` is None if that run has none, or has other jobs.
+    ``stuck_in_both`` counts the jobs that a relative goal leaves out, because the first run does not serve them
+    either.
     """
 
     goal: str
@@ -127,7 +128,9 @@ class Goal:
         baseline, measured = pair.values(self.metric)
         limit = self._limit(baseline)
         counts_jobs = self.needs_served_jobs
-        if counts_jobs and pair.newly_unserved:
+        if self.factor is not None and pair.has_other_jobs:
+            is_met, baseline = False, pair.before.metrics.get(self.metric)
+        elif (counts_jobs and pair.newly_unserved) or (self.is_upper_bound and pair.understates(self.metric)):
             is_met = False
         elif measured is None or limit is None:
             # A check never passes for lack of data. But no job can do worse in a row whose jobs were all unserved.

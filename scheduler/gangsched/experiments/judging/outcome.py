@@ -118,7 +118,9 @@ class Outcome:
         return Pair.of(self.runs[0].row(value), self.runs[index].row(value))
 
     def effect(self, index: int, metric: str, value: Value | None = None) -> Effect | None:
-        """How the run at ``index`` differs from the first. None without resamples."""
+        """How the run at ``index`` differs from the first. None without resamples, or if it has other jobs."""
+        if self.pair(index, value).has_other_jobs:
+            return None
         return paired_effect(metric, self._values(0, metric, value), self._values(index, metric, value))
 
     def clear_change(
@@ -161,6 +163,8 @@ class Outcome:
     def best(self, metric: str) -> int | None:
         """The index of the run that is clearly the best in ``metric``, and not by a false gain."""
         indexes = range(len(self.runs))
+        if any(self.pair(index).has_other_jobs for index in indexes):
+            return None
         best = clearly_best(metric, [self._values(index, metric, None) for index in indexes])
         if best is None or any(self.is_negligible(index, best, metric) for index in indexes if index != best):
             return None

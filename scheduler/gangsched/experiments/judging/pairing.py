@@ -28,6 +28,17 @@ class Pair:
     def reversed(self) -> Pair:
         return Pair(self.after, self.before)
 
+    @property
+    def has_other_jobs(self) -> bool:
+        """Whether ``at`` has given the two runs different jobs. Jobs that only one run has would dilute its figures."""
+        if self.before.added is None or self.after.added is None:
+            return self.before.metrics.get("jobs") != self.after.metrics.get("jobs")
+        return self.before.added != self.after.added
+
+    def understates(self, metric: str) -> bool:
+        """Whether this is the cost, and it leaves out nodes that only the later run has."""
+        return metric == "cost_per_day" and not set(self.after.free_nodes) <= set(self.before.free_nodes)
+
     @cached_property
     def stuck_in_both(self) -> Sequence[Unserved]:
         """The later run's records of the jobs that are unserved in both compared runs.
@@ -59,6 +70,8 @@ class Pair:
     def values(self, metric: str) -> tuple[float | None, float | None]:
         """Return the metric's value in the first run and in the later run. An unknown value is None.
 
+        If the runs have different jobs, the first has no value to compare with.
+
         The same job may fail, get stuck or never start in both runs. Its long wait says nothing about the change
         between the runs, and could drown out the other jobs. In that case, metrics such as the mean time queued cover
         only the jobs that ran normally.
@@ -68,4 +81,4 @@ class Pair:
             row.served[metric] if is_skewed and row.served and metric in row.served else row.metrics.get(metric)
             for row in (self.before, self.after)
         )
-        return before, after
+        return None if self.has_other_jobs else before, after

@@ -85,7 +85,7 @@ def _mark(axes: Any, points: Mapping[Judged, tuple[float, float]], choice: Choic
     for label, style in _STYLES.items():
         if own := [point for each, point in points.items() if _state(each, choice) == label]:
             axes.scatter(*zip(*own, strict=True), label=label, zorder=3, clip_on=False, **style)
-    cheapest = [each for each in points if each.is_met][:1]
+    cheapest = [each for each in points if each.may_win][:1]
     arrow = {"arrowstyle": "-", "color": "#444444"}
     for each in cheapest or (points if len(points) <= _MOST_NAMED else ()):
         name = short(names.of(each.candidate))

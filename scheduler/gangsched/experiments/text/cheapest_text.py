@@ -88,9 +88,9 @@ def sentences(choice: Choice) -> list[str]:
         lines.append(text if any(each.is_met for each in rivals) else Missed(text))
     if len(lines) > 1:
         every = " and ".join(axis for axis in ("trace", "load") if axis in names.axes)
-        if choice.cheapest is None:
+        if not choice.sufficient:
             lines.append(Missed(f"No setting that was tried is enough for every {every}."))
-        else:
+        elif choice.cheapest is not None:
             name, but = names.of(choice.cheapest.candidate), _but(choice.cheapest, choice, names)
             lines.append(f"The first setting that is enough for every {every} is {name}{but}.")
     return lines
@@ -99,10 +99,16 @@ def sentences(choice: Choice) -> list[str]:
 def _about(rivals: Sequence[Judged], choice: Choice, names: Names) -> Iterator[str]:
     goals = " and ".join(goal.text for goal in choice.goals) + (f" for every {choice.by}" if choice.by else "")
     what = "addition" if names.shapes and "nodes" not in names.axes else "setting"
-    best = next((each for each in rivals if each.is_met), None)
+    best = next((each for each in rivals if each.may_win), None)
     if any(goal.factor is not None for goal in choice.goals):
         first = choice.first_like(rivals[0].candidate)
         yield f"The factors in the goals refer to the first setting, {names.of(first)}."
+    if unranked := [f'"{names.of(each.candidate)}"' for each in rivals if each.is_met and each.has_free_nodes]:
+        yield (
+            f"The cost of {listed(unranked)}, which meet{'s' * (len(unranked) == 1)} {goals}, cannot be ranked, "
+            "because it leaves out nodes that came after the last arrival."
+        )
+        what = f"other {what}"
     if best is None:
         yield f"No {what} meets {goals}."
         yield from _closest_miss(rivals, goals, choice, names)
@@ -135,7 +141,9 @@ def _closest_miss(rivals: Sequence[Judged], goals: str, choice: Choice, names: N
     With ``--seeds``, that cluster and policy are also replayed on random variations of the trace. If they meet the
     goals on enough variations, a second sentence says that the miss may be due to chance.
     """
-    if replayed := [each for each in rivals if each.verdicts and not each.candidate.queue_check.failures]:
+    if replayed := [
+        each for each in rivals if each.verdicts and not (each.is_met or each.candidate.queue_check.failures)
+    ]:
         closest = min(replayed, key=_distance)
         yield f"The closest is {names.of(closest.candidate)} ({_why_missed(closest, choice)})."
         if all(verdict["met"] or may_be_noise(verdict) for verdict in closest.verdicts) and closest.met_in:
@@ -180,7 +188,7 @@ def _in_resamples(best: Judged, rivals: Sequence[Judged], choice: Choice, names:
     of_failed = f"; the replay of {failed:,} failed" if failed else ""
     yield f"It meets {the_goal} in {best.met_in:,} of {resamples:,} resamples{of_failed}."
     if not best.is_always_met:
-        safe = next((each for each in rivals if each.is_always_met), None)
+        safe = next((each for each in rivals if each.may_win and each.is_always_met), None)
         if safe is None:
             yield "No setting that was tried does so in all resamples."
         else:
@@ -264,7 +272,7 @@ def table(choice: Choice, most: int | None = None) -> Cells:
     last = "GOAL" if len(choice.goals) == 1 else "GOALS"
     lines = [[*names.header(), *map(str.upper, titles), *of_prices.values(), last]]
     for rivals in choice.rivals:
-        best = next((at for at, each in enumerate(rivals) if each.is_met), len(rivals))
+        best = next((at for at, each in enumerate(rivals) if each.may_win), len(rivals))
         count = len(rivals) if most is None else max(1, most // len(choice.rivals))
         cheapest = rivals[best : best + 1]
         cheapest += choice.ties_with(cheapest[0], rivals) if cheapest else ()
@@ -281,8 +289,8 @@ def _columns_of_prices(choice: Choice) -> Columns:
     """Return the columns for the prices of each setting that the sentences name as a winner."""
     winners = [choice.cheapest]
     for rivals in choice.rivals:
-        winners += [next((each for each in rivals if each.is_met), None)]
-        winners += [next((each for each in rivals if each.is_always_met), None)]
+        winners += [next((each for each in rivals if each.may_win), None)]
+        winners += [next((each for each in rivals if each.may_win and each.is_always_met), None)]
     priced = (prices_of_winner(each.candidate, choice) for each in dict.fromkeys(winners) if each)
     return {key: title for each in priced if each for key, title in each.columns.items()}
 
@@ -296,6 +304,7 @@ def _verdict(judged: Judged, is_cheapest: bool) -> str:
     count = f"in {judged.met_in:,} of {resamples:,}"
     if judged.is_met:
         text = f"met; {count}" if resamples else "met"
+        text += "; cost incomplete" * judged.has_free_nodes
         return Best(f"cheapest, {text}") if is_cheapest else text
     if any(each["never_placed"] or each["stopped"] for each in judged.verdicts):
         return "MISSED; unserved jobs"

@@ -36,10 +36,11 @@ def change_text(effect: Effect) -> str:
 def signed_change(outcome: Outcome, index: int, metric: str, value: Value | None = None) -> str:
     """Return how the run at ``index`` differs from the first on the unchanged trace, such as ``-21%`` or ``+5m``.
 
-    It is an amount if either figure is 0, or if the effect's interval is one. It is '' if a figure is unknown.
+    It is an amount if either figure is 0, or if the effect's interval is one. It is '' if a figure is unknown, or if
+    the runs have different jobs.
     """
     before, after = (outcome.runs[at].metric(metric, value) for at in (0, index))
-    if before is None or after is None:
+    if before is None or after is None or outcome.pair(index, value).has_other_jobs:
         return ""
     effect = outcome.effect(index, metric, value)
     if before and after and (effect is None or effect["kind"] == "ratio"):

@@ -104,9 +104,13 @@ def _means(outcome: Outcome) -> str:
     if len(means) > MOST_RUNS_NAMED:
         known = [mean for mean in means if mean is not None]
         return f"is between {shown(min(known), 'seconds')} and {shown(max(known), 'seconds')}"
+    notes = [
+        " (with other jobs)" if outcome.pair(index).has_other_jobs else _percent(means[0], mean)
+        for index, mean in enumerate(means)
+    ]
     parts = [
-        f"{'unknown' if mean is None else text} under {label}{_percent(means[0], mean)}"
-        for mean, text, label in zip(means, texts, labels, strict=True)
+        f"{'unknown' if mean is None else text} under {label}{note}"
+        for mean, text, label, note in zip(means, texts, labels, notes, strict=True)
     ]
     return f"goes from {parts[0]} to {parts[1]}" if len(parts) == 2 and None not in means else f"is {joined(parts)}"
 
@@ -160,12 +164,13 @@ def _intervals(outcome: Outcome) -> Iterator[str]:
 
 def _doubts(outcome: Outcome) -> Iterator[str]:
     """Yield what limits the trust in the effects of the table, and what would help."""
-    if len(outcome.runs) < 2:
+    comparable = [index for index in outcome.changed_runs if not outcome.pair(index).has_other_jobs]
+    if not comparable:
         return
     if not outcome.seed_count:
         yield "One replay cannot tell whether other days would agree. To find out, compare a trace with --seeds 8."
         return
-    effects = {outcome.labels[index]: outcome.effect(index, outcome.row_metric) for index in outcome.changed_runs}
+    effects = {outcome.labels[index]: outcome.effect(index, outcome.row_metric) for index in comparable}
     need_days = [each for each in effects.values() if each and each["needs"] == "days" and each["ci_low"] is not None]
     by_remedy: dict[str, list[str]] = {}
     for label, effect in effects.items():

@@ -19,6 +19,7 @@ class Result(Enum):
     CUTS_BY_SERVING_FEWER = ("cut{s} the mean {time} against {first}, but serve{s} fewer jobs in the resamples",)
     SERVES_MORE = ("serve{s} more jobs than {first}",)
     SERVES_FEWER = ("serve{s} fewer jobs than {first}",)
+    OTHER_JOBS = ("cannot be compared with {first} as a whole, because --at gives them different jobs",)
     UNKNOWN = ("cannot be compared with {first}",)
 
     @property
@@ -27,7 +28,9 @@ class Result(Enum):
 
 
 def result_of(outcome: Outcome, index: int) -> Result:
-    """Judge one run. Unserved jobs come first, because they skew the times."""
+    """Judge one run. Added and unserved jobs come first, because they skew the times."""
+    if outcome.pair(index).has_other_jobs:
+        return Result.OTHER_JOBS
     if more_unserved := outcome.runs[index].whole.unserved - outcome.runs[0].whole.unserved:
         return Result.SERVES_FEWER if more_unserved > 0 else Result.SERVES_MORE
     before, after = outcome.pair(index).values(outcome.headline.mean)

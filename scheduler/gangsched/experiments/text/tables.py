@@ -86,12 +86,16 @@ def verdict_evidence(verdict: Verdict) -> str:
         return f"{counted(verdict['stopped'], 'job')} failed or got stuck"
     if verdict["measured"] is None:
         return f"there is no {verdict['metric']} to measure"
+    if verdict["limit"] is None and verdict["baseline"] is not None:
+        return "--at gives it other jobs than the first run, so the two cannot be compared"
     if verdict["limit"] is None:
         return f"the first run has no {verdict['metric']} to compare with"
     unit = metric_named(verdict["metric"]).unit
     measured, limit = shown(verdict["measured"], unit), shown(max(0, verdict["limit"]), unit)
     against = "" if verdict["baseline"] is None else f", against a limit of {limit}"
-    if measured == limit and not verdict["met"]:  # two equal figures would not explain a miss
+    if not verdict["met"] and "<=" in verdict["goal"] and verdict["measured"] <= verdict["limit"]:
+        against = ", but that leaves out nodes that came after the last arrival"
+    elif measured == limit and not verdict["met"]:  # two equal figures would not explain a miss
         gap = abs(verdict["measured"] - verdict["limit"])
         against = f", which misses the limit by {shown(gap, unit) if unit == 'seconds' else 'a little'}"
     whose = " for the jobs that run" if verdict["stuck_in_both"] else ""

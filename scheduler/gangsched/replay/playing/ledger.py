@@ -7,13 +7,15 @@ the engine.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import lru_cache
+from itertools import islice
 
 from attrs import define, field, frozen
 
 from gangsched.host.controller import GateQueue
 from gangsched.host.jobs.needs import meets_needs
-from gangsched.host.jobs.owners import top_owner_key
+from gangsched.host.jobs.owners import belongs_to_node, top_owner_key
 from gangsched.host.jobs.submitted_job import Member, SubmittedJob
 from gangsched.manifests.reading.own_annotations import WHOLE_JOB
 from gangsched.traces.annotations import source_of, tidied
@@ -212,6 +214,8 @@ class Ledger:
     root_minimums: dict[SubmittedJob, int] = field(init=False, factory=dict)
     late_parts: dict[SubmittedJob, SubmittedJob] = field(init=False, factory=dict)
     """For groups that the trace added to a tree after the host had ended and removed it: that tree."""
+    added_pods: dict[PodRecord, str] = field(init=False, factory=dict)
+    """The pods that the changes of ``at`` have created, each with the key of its workload or else its own."""
     _last_capacity: Mapping[str, int] | None = field(init=False, default=None)
     _failed: set[Hashable] = field(init=False, factory=set)
     _workloads: dict[str, object] = field(init=False, factory=dict)  # a name that is used again gets another object
@@ -315,6 +319,16 @@ class Ledger:
         if pod.node_name:
             self.pod_bound(pod.key, pod.node_name)
         return record
+
+    @contextmanager
+    def noting_added_pods(self) -> Iterator[None]:
+        """Put the pods that are created inside the block into ``added_pods``, except for restarts and daemons."""
+        before = len(self.pods) + len(self.past_pods)
+        yield
+        new = islice(reversed(self.pods.values()), len(self.pods) + len(self.past_pods) - before)
+        for record in new:
+            if not record.restarts and not belongs_to_node(record.pod):
+                self.added_pods[record] = top_owner_key(record.pod) or record.pod.key
 
     def pod_updated(self, pod: Pod, duration: int | None) -> None:
         """Replace a pod's object. The new one may name a node, or have ended."""

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import Any
 
 from attrs import frozen
 
+from gangsched.documents.columns import counted, listed
+from gangsched.documents.errors import printable
 from gangsched.replay.playing.node_time import Lease
 from gangsched.replay.results.records import Records
 from gangsched.traces.times import seconds
@@ -57,6 +60,25 @@ class Cost:
         if self.end <= period or above_minimum <= 0:
             return Fraction(0)
         return sum(self.prices[lease.models] * time for lease, time in times) * Fraction(above_minimum, whole_time)
+
+    def nodes_left_out(self) -> list[str]:
+        """Return the nodes whose price ``per_day`` lacks, because they came or changed their model after ``period``.
+
+        A pool pays for its late nodes, unless they only bring it up to its minimum.
+        """
+        period = max(1, self.period)
+        sizes = Counter(lease.pool for lease in self.leases if lease.ordered < period <= lease.end(self.end))
+        paying = {pool for pool, minimum in self.pool_minimums.items() if sizes[pool] >= minimum}
+        late = (lease for lease in self.leases if lease.ordered >= period and lease.pool not in paying)
+        return sorted({lease.node for lease in late if lease.paid(self.end) and self.prices[lease.models]})
+
+    def warnings(self) -> Iterator[str]:
+        if nodes := self.nodes_left_out():
+            yield (
+                f"--price: the cost per day is a mean up to the last arrival, so it leaves out "
+                f"{counted(len(nodes), 'node')} that came or changed later ({listed(map(printable, nodes))}); "
+                "make that change earlier, or use a longer trace"
+            )
 
     def document(self) -> dict[str, Any]:
         return {"cost_per_day": self.per_day, "cost_period_seconds": seconds(self.period)}
