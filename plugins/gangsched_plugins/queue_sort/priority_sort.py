@@ -25,7 +25,11 @@ class PrioritySort:
 
         A dump's jobs enter our queue when the dump is read, although they have waited in the real one. They must not
         tie with a job that is submitted at that instant.
+
+        In a replay of plain manifests, the third item keeps the jobs in the order of the file.
         """
+        if (order := getattr(self._handle, "entry_order", None)) is not None:
+            return (-entity.priority, entity.timestamp, order.rank_of(entity))
         if getattr(self._handle, "has_dump", False) and _is_added(entity):
             return (-entity.priority, entity.timestamp, 1)
         return (-entity.priority, entity.timestamp)

@@ -14,8 +14,9 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING
 
-from attrs import evolve
+from attrs import asdict, evolve
 
+from gangsched.engine.cluster.entry_order import EntryOrder
 from gangsched.engine.model.decisions import Bind, Decision, Evict, SetGroupPhase
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.admission import Admission
@@ -42,7 +43,17 @@ from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
-from gangsched_framework.objects import ClusterObject, EntityKey, Group, Node, Pod, PodGroup, PodStatus
+from gangsched_framework.objects import (
+    QUEUE_NAME,
+    ClusterObject,
+    EntityKey,
+    Group,
+    Node,
+    Pod,
+    PodGroup,
+    PodStatus,
+    Queue,
+)
 from gangsched_framework.saved_state import State
 from gangsched_framework.volcano.infos import PENDING
 
@@ -105,6 +116,7 @@ class Lifecycle:
         """Set once there is a pod of Grove's or Dynamo's kinds."""
         self._last_actor: Controller | None = None
         self._routing: Routing | None = None
+        self._declares_queues = False
         self._grace, self._stops_as_recorded = 0, False
         self._is_history, self._has_date = False, True
         host.on_victim = self._note_victim
@@ -127,6 +139,9 @@ class Lifecycle:
         self._core.speeds = options.speeds
         self.admission.is_exempt = self.workloads.is_listed if options.listed_pods_exist else None
         self._routing, self._is_history, self._has_date = options.routing, options.is_history, bool(options.start)
+        self._declares_queues = options.declares_queues
+        if options.keeps_entry_order:
+            self._core.world.entry_order = EntryOrder()
         if options.tie_seed is not None:
             self._core.world.draw_ties(options.tie_seed)
         self._set_grace(options.grace, options.stops_as_recorded)
@@ -168,6 +183,8 @@ class Lifecycle:
 
     def put(self, obj: ClusterObject) -> None:
         """Create the object, or replace the one of its name."""
+        if self._declares_queues:
+            self._declare_queue_of(obj)
         self._note_request(obj)
         if isinstance(obj, Pod):
             if self._routing is not None or obj.annotations:
@@ -180,6 +197,11 @@ class Lifecycle:
         else:
             self._core.add(obj)
         self.observers.call(Observer.applied, obj)
+
+    def _declare_queue_of(self, obj: ClusterObject) -> None:
+        name = obj.annotations.get(QUEUE_NAME) if isinstance(obj, Pod | Group) else None
+        if name and name not in self._core.world.queues:
+            self.put(Queue(name, creation_timestamp=self._core.now))
 
     def _routed(self, pod: Pod) -> Pod:
         """The pod with the scheduler that gets it here."""
@@ -664,9 +686,12 @@ class Lifecycle:
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 
     def export_state(self) -> State:
+        entry_order = self._core.world.entry_order
         return {
             "quotas": self.admission.is_exempt is None,
             "routing": None if self._routing is None else tuple(self._routing),
+            "declares_queues": self._declares_queues,
+            "entry_order": None if entry_order is None else asdict(entry_order),
             "grace": (self._grace, self._stops_as_recorded),
             "victims": self.victims.export_state(),
             "clock": self.clock.export_state(),
@@ -685,6 +710,9 @@ class Lifecycle:
         else:
             self.admission.is_exempt = None if state["quotas"] else self.workloads.is_listed
             self._routing = Routing(*state["routing"]) if state.get("routing") else None
+            self._declares_queues = state.get("declares_queues", False)
+            if order := state.get("entry_order"):
+                self._core.world.entry_order = EntryOrder(dict(order["ranks"]), order["last_rank"], order["last_key"])
             self._set_grace(*state.get("grace", (0, False)))
             self.victims.restore_state(state["victims"])
             self.clock.restore_state(state["clock"])

@@ -101,6 +101,10 @@ class HostOptions:
     routing: Routing | None = None
     tie_seed: int | None = None
     """Draws one order of the nodes for the whole replay. It decides ties, and where Volcano tries to evict first."""
+    keeps_entry_order: bool = False
+    """Whether jobs that tie under PrioritySort go in the order in which they came, and not by name."""
+    declares_queues: bool = False
+    """Whether a queue is created, with weight 1, when a pod or group first names it."""
     start: str = ""
     """The date that time 0 stands for, if it is not the default."""
     kueue: KueueOptions | None = None

@@ -5,7 +5,8 @@ from __future__ import annotations
 from attrs import evolve
 
 from gangsched.documents.errors import describe, found
-from gangsched.manifests.reading.own_annotations import DELETE_WHEN_FINISHED, DURATION, PREFIX
+from gangsched.manifests.reading.own_annotations import DELETE_WHEN_FINISHED, DURATION
+from gangsched.manifests.reading.own_annotations import JOB_NAME as JOB_NAME
 from gangsched.manifests.reading.own_annotations import RECORDED_WAIT as RECORDED_WAIT
 from gangsched.manifests.reading.own_annotations import ROW as ROW
 from gangsched.traces.complaints import Complaints
@@ -14,11 +15,6 @@ from gangsched.traces.times import parse_duration
 from gangsched_framework.durations import TIME_LIMIT
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Group, Pod
-
-JOB_NAME = f"{PREFIX}job-name"
-"""A job's name in its table. It may be any text and may repeat, so it cannot name the PodGroup."""
-
-"""A job's position among the rows of its table, from 0."""
 
 
 def source_of(obj: Pod | Group) -> tuple[str, int | None]:

@@ -104,7 +104,7 @@ def _open_objects(
     if is_listed or (may_be_plain and begins_with_manifest(text)):
         listed = ListText(text, is_watch=watched)
         refuse_kwoks_recording(listed.content, text.complaints)
-        if may_be_plain and (not is_listed or is_undated(listed)):
+        if may_be_plain and (not is_listed or is_undated(listed, kinds)):
             _refuse_table_options(given, pod_per_gpu)
             return PlainManifests.of_text(listed, kinds)
         source = _open_list(listed, known, given, pod_per_gpu, kinds)

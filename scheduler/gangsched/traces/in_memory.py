@@ -36,6 +36,8 @@ class GivenObjects:
     def __init__(self) -> None:
         self._objects: dict[int, ClusterObject] = {}
         self._numbers = count()
+        self.are_plain = False
+        """Whether they came as a plain list, without events."""
 
     def stub_of(self, obj: ClusterObject) -> dict[str, Any]:
         """Return a manifest that names the object. It has the object's text, so that the trace's digest covers that."""
@@ -93,6 +95,7 @@ def rows_or_stream(given: Any, complaints: Complaints, objects: GivenObjects) ->
     if head and (_is_manifest(head[0]) or isinstance(head[0], ClusterObject)):
         listed = list(items)
         if any(isinstance(each, ClusterObject) for each in listed):  # only an event can carry those
+            objects.are_plain = True
             return None, stream([{"gangsched_trace": 1}, {"t": 0, "add": listed}])
         return None, stream([{"apiVersion": "v1", "kind": "List", "items": listed}])
     return items, None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from io import BytesIO
 
 from gangsched.documents import yaml_lines
@@ -27,21 +28,36 @@ from gangsched.traces.reading import TraceText
 from gangsched_framework.errors import InputError
 
 _FIRST_KEYS = ("apiVersion", "kind", "metadata", "spec", "status", "data", "description", "globalDefault", "value")
-_DATE_OR_WATCH = re.compile(
-    r"""(creationTimestamp|lastTransitionTime)["']?\s*:\s*["']?\d|\btype["']?\s*:\s*["']?ADDED\b"""
-)
+_WATCH = re.compile(r"""\btype["']?\s*:\s*["']?ADDED\b""")
+_DATE_OR_WATCH = re.compile(rf"""(creationTimestamp|lastTransitionTime)["']?\s*:\s*["']?\d|{_WATCH.pattern}""")
 _PARTS_OF_JOBS = ("Pod", "PodGroup", "CompositePodGroup")
 _CLAIMS = ("PersistentVolumeClaim", "ResourceClaim")
 
 
 def begins_with_manifest(text: TraceText) -> bool:
     keys = first_keys(text)
-    return "apiVersion" in keys and "kind" in keys and keys[0] in _FIRST_KEYS
+    return "apiVersion" in keys and "kind" in keys and (keys[0] in _FIRST_KEYS or "metadata" in keys)
 
 
-def is_undated(text: ListText) -> bool:
-    """Whether no object has a time that a cluster writes, so that the text cannot be a history."""
-    return not _DATE_OR_WATCH.search(text.content)
+def is_undated(text: ListText, kinds: WorkloadKinds) -> bool:
+    """Whether the text cannot be a history, because no job comes from a cluster. Nodes and other objects may."""
+    if not _DATE_OR_WATCH.search(text.content):
+        return True
+    if text.is_watch and _WATCH.search(text.content):
+        return False
+    has_jobs = False
+    with suppress(InputError):  # the reader of histories reports it
+        for manifest in text.streamed():
+            if _is_job(manifest, kinds) or manifest.get("kind") == "Workload":
+                if _is_from_cluster(manifest):
+                    return False
+                has_jobs = True
+        return has_jobs
+    return False
+
+
+def _is_from_cluster(job: Raw) -> bool:
+    return bool(dig(job, "metadata", "creationTimestamp") or dig(job, "status", "conditions"))
 
 
 def is_about_a_class(problem: InputError) -> bool:
@@ -56,7 +72,7 @@ class PlainManifests(NativeTrace):
         self, complaints: Complaints, sources: Sequence[Source], sha256: Callable[[], str], kinds: WorkloadKinds
     ) -> None:
         super().__init__(TraceText(complaints, BytesIO(b'{"gangsched_trace": 1}')), kinds)
-        self._sha256, self._sources = sha256, sources
+        self._sha256, self._sources, self.is_plain = sha256, sources, True
         manifests = [
             (line if source.name == complaints.name else 0, manifest)  # a folder has no lines
             for source in sources

@@ -106,7 +106,13 @@ def why(
     given = Cluster(engine)
     if target is None:
         return _every_job(Question(given, namespace=namespace))
-    return _one_job(given, given.kinds.spelt_out(_name_of(target)), namespace, on_cause)
+    text = given.kinds.spelt_out(_name_of(target))
+    try:
+        return _one_job(given, text, namespace, on_cause)
+    except GangschedError:
+        if not isinstance(target, str) or (name := given.jobs.called_in_trace(target, namespace)) is None:
+            raise
+    return _one_job(given, name, namespace, on_cause)
 
 
 def _name_of(target: Target) -> str:

@@ -6,8 +6,11 @@ import json
 
 import pytest
 import yaml
+from attrs import evolve
 
-from gangsched import GangschedError, compare, replay_trace
+from gangsched import Engine, GangschedError, compare, engine_at, replay_trace
+from gangsched.engine.model.decisions import Bind
+from gangsched_framework.objects import PodGroup
 from gangsched_framework.testing import make_node, make_pod
 from tests.pool_manifests import job
 from tests.scheduler.cli.command import gangsched_json
@@ -16,7 +19,11 @@ from tests.scheduler.replay.traces import node
 HIGH = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
 JOBS = [job("b", seconds=100), job("a", seconds=100, priorityClassName="high"), HIGH]
 LIST = {"apiVersion": "v1", "kind": "List", "items": JOBS}
+EXPORTED = {**HIGH, "metadata": {"name": "exported", "uid": "0b6f6a52", "creationTimestamp": "2026-01-01T00:00:00Z"}}
 FORMS = {
+    "below an exported object": yaml.safe_dump_all([EXPORTED, *JOBS]),
+    "below an exported list": yaml.safe_dump_all([{**LIST, "items": [EXPORTED]}, *JOBS]),
+    "with another first key": yaml.safe_dump_all([{"preemptionPolicy": "Never", **EXPORTED}, *JOBS], sort_keys=False),
     "documents": yaml.safe_dump_all(JOBS),
     "from Helm": "---\n# Source: chart/jobs.yaml\n" + yaml.safe_dump_all(JOBS) + "---\n",
     "from a dry run": yaml.safe_dump_all(JOBS).replace("\nmetadata:\n", "\nmetadata:\n  creationTimestamp: null\n"),
@@ -41,6 +48,37 @@ def waits(replay):
 @pytest.mark.parametrize("form", FORMS)
 def test_every_form_arrives_at_time_0(tmp_path, form):
     assert waits(replayed(tmp_path, FORMS[form])) == {"b": 0, "a": 100}
+
+
+def bare(name):
+    return make_pod(name).requests(gpu=8).annotation("gangsched.dev/duration", "100s").obj()
+
+
+@pytest.mark.parametrize("make", [bare, lambda name: job(name, seconds=100)])
+def test_kube_follows_the_order_of_the_file_but_not_that_of_an_event_trace(make):
+    jobs = list(map(make, "cdab"))
+    assert waits(replay_trace(jobs, "1x8gpu")) == {"c": 0, "d": 100, "a": 200, "b": 300}
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": jobs}]
+    assert waits(replay_trace(events, "1x8gpu")) == {"a": 0, "b": 100, "c": 200, "d": 300}
+
+
+@pytest.mark.parametrize("idle", [True, False])
+def test_a_gang_keeps_its_place_before_lone_pods(idle):
+    gang = PodGroup(namespace="default", name="z", uid="z", minimum=1)
+    jobs = [gang, evolve(bare("z-0"), group_name="z"), *map(bare, "cda")]
+    assert waits(replay_trace(jobs, "1x8gpu", idle=idle)) == {"z": 0, "c": 100, "d": 200, "a": 300}
+
+
+def test_a_saved_engine_of_a_moment_keeps_the_order_of_the_file(tmp_path):
+    engine_at(list(map(bare, "dcba")), 50, "1x8gpu").save(tmp_path / "saved")
+    engine = Engine.load(tmp_path / "saved")
+    bound = [each.pod for report in engine.run() for each in report.decisions if isinstance(each, Bind)]
+    assert bound == ["default/c", "default/b", "default/a"]
+
+
+def test_jobs_in_the_order_of_their_names_share_a_sort_key():
+    engine = engine_at([*map(bare, "xyab")], 0, "1x8gpu")
+    assert list(engine.core.world.entry_order.ranks.values()) == [0, 0, 1, 1]
 
 
 def test_a_program_may_give_manifests_or_objects():

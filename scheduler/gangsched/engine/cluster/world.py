@@ -11,6 +11,7 @@ from typing import Any
 
 from attrs import define, field
 
+from gangsched.engine.cluster.entry_order import EntryOrder
 from gangsched.engine.cluster.gpu_times import GpuTimes
 from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.accounting.accounts import Accounts
@@ -79,6 +80,8 @@ class World:
     gpu_times: GpuTimes = field(init=False)
     has_dump: bool = field(default=False, init=False)
     """Whether the host has read jobs from a real cluster, to which a user may add others."""
+    entry_order: EntryOrder | None = field(default=None, init=False)
+    """If the host sets it, PrioritySort breaks ties by it."""
     job_progress: Callable[[EntityKey], JobProgress | None] = field(default=lambda _: None, init=False)
     """``Handle.job_progress``. A host that has a clock sets it."""
     on_pod_left: list[Callable[[str], object]] = field(factory=list)

@@ -27,6 +27,7 @@ from gangsched.manifests.workloads.deadlines import caveat_on_deadline
 from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED, Ending
 from gangsched.manifests.workloads.lost_pods import RETRIES, SIGTERM_EXIT, Reaction
 from gangsched_framework.durations import DURATION
+from gangsched_framework.job_columns import ROW
 from gangsched_framework.job_rules import has_minimum
 from gangsched_framework.job_times import ends_with
 from gangsched_framework.objects import EntityKey, Group, Pod, PodStatus
@@ -163,7 +164,8 @@ class Victims:
     def outcome_of_failure(self, pod: Pod, timed_root: EntityKey | None) -> Outcome:
         """The outcome when the pod has failed. It is no victim, so a replay's options for victims do not apply."""
         if not has_controller(pod):
-            return self._without_return(pod, None)
+            # A table's job stands for a workload, whose controller would remove the rest of a failed job.
+            return self._without_return(pod, self._jobs.root_of(pod) if ROW in pod.annotations else None)
         return self._by_rules(pod, PodFailure.of(pod), runs_as_a_whole=timed_root is not None)
 
     def _is_winding_down(self, pod: Pod) -> bool:

@@ -18,6 +18,9 @@ PREFIX = "gangsched.dev/"
 DELETE_WHEN_FINISHED = f"{PREFIX}delete-when-finished"
 """Annotation ``"true"`` of a PodGroup: when all its pods have succeeded, the group and its pods are deleted."""
 
+JOB_NAME = f"{PREFIX}job-name"
+"""A job's name in its table. It may be any text and may repeat, so it cannot name the PodGroup."""
+
 RECORDED_WAIT = f"{PREFIX}recorded-wait"
 """The nanoseconds that a job really waited, according to its table or recording."""
 

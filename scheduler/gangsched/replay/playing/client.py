@@ -23,7 +23,7 @@ from gangsched.traces.annotations import at, check_group, duration_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, Manifest, TraceEvent
 from gangsched_framework.errors import InputError
-from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Pod, Queue
+from gangsched_framework.objects import ClusterObject, Group, Pod
 
 
 class Client(Observer):
@@ -35,8 +35,6 @@ class Client(Observer):
 
     def __init__(self, engine: Engine, complaints: Complaints, known: dict[Identity, ClusterObject]) -> None:
         self._engine, self._api, self._complaints, self.known = engine, engine.api_server, complaints, known
-        self.declares_queues = False
-        """Whether a queue is created, with weight 1, when a pod or group first names it."""
 
     def applied(self, obj: ClusterObject) -> None:
         self.known[Identity.of(obj)] = obj
@@ -84,14 +82,7 @@ class Client(Observer):
         if identity in self.known:
             raise exists(identity)
         _check_annotations(identity, obj)
-        if self.declares_queues:
-            self._declare_queue(obj)
         self._api.put(obj)
-
-    def _declare_queue(self, obj: ClusterObject) -> None:
-        name = obj.annotations.get(QUEUE_NAME) if isinstance(obj, Pod | Group) else None
-        if name is not None and Identity("Queue", "", name) not in self.known:
-            self._api.put(Queue(name, creation_timestamp=self._engine.now))
 
     def _change(self, event: TraceEvent) -> None:
         """An update, or a deletion if there is no new object."""

@@ -73,6 +73,8 @@ class NativeTrace:
         self._groups = WaitingGroups(self._complaints.tell)
         self.assumptions = Assumptions()
         self.variation = Variation()
+        self.is_plain = given_objects is not None and given_objects.are_plain
+        """Whether the user gave plain manifests or objects, and no events."""
         self.has_random_outages = False
         """Whether a seed varies the replay even if it can move no job."""
         self._end = 0
