@@ -17,6 +17,7 @@ from gangsched.manifests.reading.times import epoch_nanoseconds
 from gangsched.notes import Tell, as_warning
 from gangsched.replay.options import ReplayOptions, Time, nanoseconds, slowdowns
 from gangsched.replay.playing.failures import Failures
+from gangsched.replay.playing.name_ties import NameTies
 from gangsched.replay.playing.player import ReplayResult
 from gangsched.replay.results.records import Records
 from gangsched.traces.cluster.outage_times import Calendar
@@ -131,6 +132,13 @@ def host_options(options: ReplayOptions, source: EventSource) -> HostOptions:
 def seed_of_chance(options: ReplayOptions) -> int | None:
     """The seed for what a real scheduler leaves to chance, or None if the replay draws nothing of that."""
     return options.seed if options.resample == "chance" else None
+
+
+def watch_name_ties(engine: Engine, options: ReplayOptions, tell: Tell) -> None:
+    """Have the replay warn if the order of the nodes' names lowers the loss from ``--slowdown``."""
+    labels = [label for label, (slower, faster) in slowdowns(options.slowdown).items() if slower > faster]
+    if labels and seed_of_chance(options) is None:
+        engine.api_server.watch(NameTies(engine, labels, tell))
 
 
 def failures_of(
