@@ -13,6 +13,7 @@ import traceback
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import cache
 from multiprocessing.connection import Connection, wait
 from typing import Any, TypeVar
 
@@ -29,6 +30,8 @@ ANSWER_SECONDS = 30
 WORKER_SECONDS = 60
 """How long a sweep that has lost all its Dask workers waits for a new one."""
 
+_KILLED = -9  # the exit code after SIGKILL, which Windows does not define
+
 
 def usable_cpus() -> int:
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
@@ -39,6 +42,8 @@ def in_processes(function: Callable[..., Result], tasks: Sequence[tuple[Any, ...
 
     ProcessPoolExecutor is not used, because it fails every task when the OOM killer ends one of them.
     """
+    if tasks and multiprocessing.get_start_method() != "fork":
+        _check_main_guard()
     pending = deque(enumerate(tasks))
     running: dict[Any, tuple[int, multiprocessing.Process]] = {}
     try:
@@ -61,6 +66,26 @@ def in_processes(function: Callable[..., Result], tasks: Sequence[tuple[Any, ...
             receiver.close()
 
 
+@cache
+def _check_main_guard() -> None:
+    """Start one worker that has nothing to do, and raise GangschedError if it cannot import the main script.
+
+    A worker that is not forked imports that script first. Without a ``__main__`` guard, the import arrives here again.
+    A worker with a task cannot be the test: ``Process.start`` hangs if the worker ends before it has read a large task.
+    """
+    if getattr(multiprocessing.current_process(), "_inheriting", False):  # multiprocessing sets it during the import
+        raise SystemExit(1)  # the parent reports the cause
+    process = multiprocessing.Process(daemon=True)
+    with suppress(ConnectionError, EOFError):  # the fork server may import the script itself, and end
+        process.start()
+        process.join()
+    if process.exitcode != 0:
+        raise GangschedError(
+            "a worker process could not start. Each worker imports your script, so the script must be a file that "
+            'calls sweep or compare only under `if __name__ == "__main__":`'
+        )
+
+
 class _Task(tuple[Any, ...]):
     """The arguments of a task, sent with cloudpickle if it is installed.
 
@@ -81,9 +106,8 @@ def _receive(receiver: Any, process: multiprocessing.Process) -> Any:
             outcome = receiver.recv()
         except (EOFError, OSError):
             process.join()
-            return GangschedError(
-                f"the run's process ended with code {process.exitcode} (-9 often means that it ran out of memory)"
-            )
+            hint = " (-9 often means that it ran out of memory)" if process.exitcode == _KILLED else ""
+            return GangschedError(f"the run's process ended with code {process.exitcode}{hint}")
     process.join()
     return outcome
 

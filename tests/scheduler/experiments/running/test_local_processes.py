@@ -1,18 +1,22 @@
-"""How many local processes run at once, and what ends them. The processes are stand-ins, so none is started."""
+"""How many local processes run at once, and what ends them. Only the slow tests start real ones."""
 
 import multiprocessing
 import os
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
 from gangsched import compare
 from gangsched.experiments.running import replays
 from gangsched.experiments.running.workers import in_processes
+from tests.docs.pages import blocks
 
 
 @pytest.fixture
 def events(monkeypatch):
-    """What happened to the process of each task. One whose task is "dies" sends nothing."""
+    """What happened to the process of each task. One whose task is "dies" or "exits" sends nothing."""
     events = []
 
     class Process:
@@ -24,7 +28,7 @@ def events(monkeypatch):
 
         def start(self):
             events.append(f"start {self.task}")
-            if self.task != "dies":
+            if self.task not in ("dies", "exits"):
                 self.sender.send(self.function(self.task))
 
         def kill(self):
@@ -32,9 +36,10 @@ def events(monkeypatch):
 
         def join(self):
             events.append(f"join {self.task}")
-            self.exitcode = -9 if self.task == "dies" else 0
+            self.exitcode = {"dies": -9, "exits": 7}.get(self.task, 0)
 
     monkeypatch.setattr(multiprocessing, "Process", Process)
+    monkeypatch.setattr(multiprocessing, "get_start_method", lambda: "fork")
     return events
 
 
@@ -46,6 +51,11 @@ def test_no_more_processes_run_at_once_than_were_asked_for(events):
 def test_a_process_that_dies_fails_only_its_own_task(events):
     outcomes = [str(outcome) for _, outcome in in_processes(str.upper, [("dies",), ("b",)], 1)]
     assert outcomes == ["the run's process ended with code -9 (-9 often means that it ran out of memory)", "B"]
+
+
+def test_memory_is_mentioned_only_after_a_kill(events):
+    ((_, outcome),) = in_processes(str.upper, [("exits",)], 1)
+    assert str(outcome) == "the run's process ended with code 7"
 
 
 def test_a_sweep_that_is_interrupted_ends_its_processes_and_starts_no_more(events):
@@ -81,3 +91,27 @@ def test_one_replay_more_than_there_are_cpus_runs_beside_the_others(monkeypatch,
     policies = ["kube", "kube+gangs=none", "kube+gangs=flat", "kube+on-release"][:runs]
     with pytest.raises(Started, match=str(at_once)):
         compare("jobs.csv", "1x8gpu", policies=policies, processes=processes, on_start=start, quiet=True)
+
+
+def as_script(code, method):
+    Path("study.py").write_text(f"import multiprocessing as mp\nmp.set_start_method({method!r}, force=True)\n{code}")
+    return subprocess.run([sys.executable, "study.py"], capture_output=True, text=True, timeout=200)
+
+
+@pytest.mark.slow
+@pytest.mark.slow_in_ci
+@pytest.mark.parametrize("call, method", [("compare", "spawn"), ("sweep", "forkserver")])
+def test_a_script_without_a_guard_gets_one_error_that_names_it(call, method):
+    jobs = "[dict(submit=at, duration=1, gpus=1) for at in range(10_000)]"  # more than a pipe holds
+    done = as_script(f"import gangsched\ngangsched.{call}({jobs}, policies=['fifo', 'drf'], processes=2)", method)
+    assert (done.returncode, done.stderr.count("Traceback")) == (1, 1)
+    assert 'if __name__ == "__main__":' in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.slow
+def test_the_sweep_of_the_manual_works_where_workers_are_spawned():
+    example = blocks("docs/reference/comparisons.md#sweeps", "python")[0]
+    Path("jobs.csv").write_text("submit,duration,gpus\n" + "".join(f"{day * 86400},1,1\n" for day in range(4)))
+    done = as_script(example.replace("seeds=3", "seeds=1"), "spawn")
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.endswith("}] []\n"), "it prints runs and no failures"
