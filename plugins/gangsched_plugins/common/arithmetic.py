@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 
 
 def truncating_division(dividend: int, divisor: int) -> int:
@@ -17,3 +18,11 @@ def round_half_away(number: float) -> int:
     if abs(number - whole) >= 0.5:
         return whole + (1 if number > 0 else -1)
     return whole
+
+
+def sum_in_order(numbers: Iterable[float]) -> float:
+    """Add from left to right, rounding each step as a loop in Go does (``sum`` corrects that since Python 3.12)."""
+    total: float = 0
+    for number in numbers:
+        total += number
+    return total

@@ -22,6 +22,7 @@ from gangsched_framework.volcano import (
 from gangsched_framework.volcano.infos import PENDING, total_request
 from gangsched_framework.volcano.tiers import NETWORK_TOPOLOGY_AWARE
 from gangsched_framework.volcano.topology import Gradients, capped
+from gangsched_plugins.common.arithmetic import sum_in_order
 from gangsched_plugins.volcano.base import InTreePlugin
 from gangsched_plugins.volcano.binpack import resource_weights
 from gangsched_plugins.volcano.hypernode_usage import Floats, HyperNodeUsage
@@ -142,7 +143,7 @@ class NetworkTopologyAware(InTreePlugin):
 
         A node in fuller HyperNodes scores higher, and a node that is in no HyperNode scores highest.
         """
-        total, weights = np.zeros(len(rows)), sum(self._tier_weights.values())
+        total, weights = np.zeros(len(rows)), sum_in_order(self._tier_weights.values())
         if not self.args[_PACK_PODS] or not 0 < weights < np.inf:
             return total
         packing, by_tier = np.append(self._packing(task.request), 1.0), self._topology.by_tier

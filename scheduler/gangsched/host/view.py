@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import cached_property
 from itertools import filterfalse
+from math import fsum
 from types import MappingProxyType
 from typing import Any, Protocol
 
@@ -189,7 +190,7 @@ class ClusterView:
         if not isinstance(job, JobView):
             raise GangschedError(f"gpu_seconds: found {describe(job)}, but expected a job, such as cluster.jobs[NAME]")
         times = self._world.gpu_times
-        return sum(map(times.seconds, {times.job_of(pod): pod for pod in job.pods}.values()), 0.0)
+        return fsum(map(times.seconds, {times.job_of(pod): pod for pod in job.pods}.values()))
 
     def workload_of(self, obj: Pod | Group) -> Expansion | None:
         """The applied workload that created a pod or group."""

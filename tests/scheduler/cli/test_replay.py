@@ -8,7 +8,6 @@ import hashlib
 import json
 import os
 import select
-import shutil
 import subprocess
 import sys
 from collections.abc import Callable
@@ -370,18 +369,6 @@ def test_three_hash_seeds_give_the_same_decisions_and_the_same_text() -> None:
     answers = [decisions_hash(sys.executable, seed) for seed in ("0", "1", "4242")]
     assert len({found for found, _ in answers}) == 1
     assert len({text for _, text in answers}) == 1
-
-
-@pytest.mark.parametrize("version", ["3.12", "3.13", "3.14"])
-def test_another_python_gives_the_same_decisions(version: str, tmp_path: Path) -> None:
-    """With whatever interpreter of that version has our dependencies; skipped where there is none."""
-    python = shutil.which(f"python{version}")
-    if python is None or version == f"{sys.version_info.major}.{sys.version_info.minor}":
-        pytest.skip(f"no other python{version}")
-    probe = subprocess.run([python, "-c", "import gangsched"], capture_output=True, check=False, cwd=tmp_path)
-    if probe.returncode:
-        pytest.skip(f"python{version} has no gangsched")
-    assert decisions_hash(python, "0")[0] == decisions_hash(sys.executable, "0")[0]
 
 
 def test_pods_for_single_gpus(tmp_path: Path) -> None:

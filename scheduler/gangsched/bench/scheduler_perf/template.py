@@ -11,6 +11,7 @@ from typing import Any
 from attrs import define
 
 from gangsched_framework.errors import InputError
+from gangsched_plugins.common.arithmetic import sum_in_order
 
 _ACTION = re.compile(r"(?:(?<!\s)\s*\{\{-\s|\{\{)(?P<body>.*?)(?:\s-\}\}\s*|\}\})", re.DOTALL)
 _CONTROL = re.compile(r"(?P<word>if|else\s+if|else|end|range|with|define|block)\b\s*(?P<condition>.*)", re.DOTALL)
@@ -19,8 +20,8 @@ _NUMBER = re.compile(r"[-+]?[0-9]+(\.[0-9]*)?")
 
 # As in upstream's getTemplateFuncs, every function computes in floats, and the Int forms truncate the result.
 _FUNCTIONS: dict[str, Callable[..., float]] = {
-    "AddFloat": lambda *numbers: sum(numbers),
-    "AddInt": lambda *numbers: int(sum(numbers)),
+    "AddFloat": lambda *numbers: sum_in_order(numbers),
+    "AddInt": lambda *numbers: int(sum_in_order(numbers)),
     "SubtractFloat": operator.sub,
     "SubtractInt": lambda a, b: int(a - b),
     "MultiplyFloat": lambda *numbers: math.prod(numbers),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from fractions import Fraction
 from functools import partial
 from itertools import chain, count, islice, zip_longest
 from math import ceil
@@ -120,7 +121,7 @@ def _add_copies(
         """The fewest new nodes that have room for the pods."""
         return ceil(
             sum(
-                len(alike) / min((have[r] - taken[r]) // n for r, n in requests_of(alike[0].spec).items())
+                Fraction(len(alike), min((have[r] - taken[r]) // n for r, n in requests_of(alike[0].spec).items()))
                 for alike in shapes_of(pods)
             )
         )

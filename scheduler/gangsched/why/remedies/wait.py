@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from math import fsum
 
 import numpy as np
 from attrs import evolve
@@ -163,7 +164,7 @@ def _freeing(cluster: Cluster, left: list[Pod], domain: list[int] | None, ranks:
     free = {name: nodes.free(name).tolist() for name in requests}
     chosen: dict[Job, None] = {}
     missing, full = len(left), slots + gain
-    for row in sorted(tenants, key=lambda at: sum(1 / spans[job] for job in tenants[at]) / gain[at]):
+    for row in sorted(tenants, key=lambda at: fsum(1 / spans[job] for job in tenants[at]) / gain[at]):
         for job in tenants[row]:
             if missing <= 0:
                 return chosen
