@@ -89,7 +89,7 @@ _INTERNAL = (
         "start_stand_in",
     ),
     *("hides_jobs", "floor", "hit_floor", "resource_names", "search_key", "amounts_text", "in_bytes", "quantity"),
-    *("is_past_deadline", "skips_indexes", "restarted", "overrides", "choice"),
+    *("is_past_deadline", "skips_indexes", "restarted", "overrides", "choice", "as_edit", "last_applied"),
     *("with_phase", "is_dated", "index_keys", "since_1_38", "workload_name", "successors", "prefers_double_run"),
     *(
         "before_1_37",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from datetime import timedelta
 from difflib import get_close_matches
@@ -10,6 +11,7 @@ from operator import index
 from typing import Any, Self, SupportsIndex
 
 MISSING = "is missing"
+_PADDING = re.compile("(?<![0-9])0+(?=[0-9])")  # to difflib, node-1 is as near to node-12 as to node-01
 
 
 class GangschedError(Exception):
@@ -143,5 +145,6 @@ def did_you_mean(word: str, known: Iterable[str]) -> str:
     candidates = list(known)
     # Try a match that ignores case first: difflib does not find a short word in the wrong case.
     near = [candidate for candidate in candidates if candidate.lower() == word.lower()]
+    near = near or [candidate for candidate in candidates if _PADDING.sub("", candidate) == _PADDING.sub("", word)]
     near = near or get_close_matches(word, candidates, n=1)
     return f'; did you mean "{near[0]}"?' if near else ""

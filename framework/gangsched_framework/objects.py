@@ -17,6 +17,7 @@ from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, key_of_pod
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology, SubGroupPolicy
 from gangsched_framework.needs import NEEDS, needs_in
+from gangsched_framework.node_edits import LastApplied, NodeEdit
 from gangsched_framework.pod_requests import may_be_resized, requests_of_assigned
 from gangsched_framework.pod_spec import Container, LabelSelector, PodSpec
 from gangsched_framework.policies import (
@@ -262,6 +263,8 @@ class Node:
     declared_features: tuple[str, ...] = ()
     written_allocatable: Mapping[str, int] = {}
     is_dated: bool = False
+    as_edit: NodeEdit | None = None
+    last_applied: LastApplied | None = None
 
     def __repr__(self) -> str:
         parts = (
@@ -270,6 +273,10 @@ class Node:
             counted(len(self.taints), "taint") if self.taints else "",
         )
         return f"<Node {self.name}: {', '.join(filter(None, parts))}>"
+
+
+POOL_NAME = "gangsched.dev/pool"
+"""A label of each node that a pool has added. Two pools may have templates with the same labels."""
 
 
 @frozen(eq=False)

@@ -34,6 +34,7 @@ from gangsched.host.outages import Outages, without_maintenance
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched.host.server.batches import Batch, planning
 from gangsched.host.server.leftovers import Leftovers
+from gangsched.host.server.node_updates import slips_of_new_node
 from gangsched.host.server.refused_trees import warn_of_refused_tree
 from gangsched.host.server.server_objects import is_another, leaves_orphans, uid_on_server, watched
 from gangsched.host.server.sources import Source as Source
@@ -66,7 +67,6 @@ from gangsched_framework.objects import (
     PriorityClass,
     ResourceQuota,
 )
-from gangsched_framework.resources import NOTHING
 from gangsched_framework.saved_state import State
 
 if TYPE_CHECKING:
@@ -296,14 +296,18 @@ class ApiServer:
             self.lifecycle.fail(pod)
         self._end_request()
 
-    def drain(self, node: Node) -> list[Pod]:
-        """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does. Returns those."""
+    def drain(self, node: Node, *, waits: bool = True) -> list[Pod]:
+        """Cordon the node and evict its pods, as ``kubectl drain --force --ignore-daemonsets`` does. Returns those.
+
+        A terminating pod is not evicted. If the drain ``waits`` for it, it leaves now, or when its grace period ends.
+        """
         self._put(evolve(without_maintenance(node), unschedulable=True), replace=True)
         pods = [pod for pod in self.jobs.by_node().pods(node.name) if not belongs_to_node(pod)]
-        # The workload of a terminating pod has dealt with its loss already.
-        self._remove([pod for pod in pods if pod.deleting and pod.key not in self.lifecycle.victims])
-        self.evict((pod for pod in pods if not pod.deleting), EntityKey(f"node/{node.name}"))
-        return pods
+        if waits:
+            self._remove([pod for pod in pods if pod.deleting and pod.key not in self.lifecycle.victims])
+        running = [pod for pod in pods if not pod.deleting]
+        self.evict(running, EntityKey(f"node/{node.name}"))
+        return running
 
     def delete_finished(self, pod: Pod, by: EntityKey) -> None:
         """Delete a finished pod that its controller creates again. Its workload's rules decide what follows."""
@@ -361,6 +365,7 @@ class ApiServer:
             self._delete(down[node.name])
         if node.name in down:
             down[node.name] = node
+            self.lifecycle.observers.call(Observer.node_updated_while_down, node)
         else:
             self.lifecycle.put(self.outages.with_cordon(node))
 
@@ -547,10 +552,12 @@ class ApiServer:
         if isinstance(obj, _POD_OR_GROUP):
             self._note_pod_or_group(obj, is_in_core=known is not None)
         elif isinstance(obj, Node) and known is None:
-            self._warn_of_new_node(obj)
+            known = None if self.is_controller_acting else self.outages.down.get(obj.name)
+            obj = self._new_node(obj) if known is None else obj
         if isinstance(obj, Pool):
             _check_pool(obj)
             self._start_autoscaler()
+            obj = self.assumed_claims.joining_pool(obj, self.outages.down)
         obj = with_creation_time(known, obj, core.now) if replace or known is None else merged(known, obj)
         if isinstance(obj, Node):
             self._put_node(obj)
@@ -559,9 +566,10 @@ class ApiServer:
         else:
             self.lifecycle.put(obj)
 
-    def _warn_of_new_node(self, node: Node) -> None:
-        if not node.allocatable.pods and node.allocatable != NOTHING:
-            self.warn("a node's capacity has no `pods`, so it takes no pod; set that field (110 is the usual number)")
+    def _new_node(self, node: Node) -> Node:
+        for text in slips_of_new_node(node, self._core.world.nodes, self.outages.down, now=self._core.now):
+            self.warn(text)
+        return self.assumed_claims.joining(node, self.outages.down)
 
     def _note_pod_or_group(self, obj: Pod | Group, *, is_in_core: bool) -> None:
         """Warn of the object's durations and its tree. If it is new, drop the GPU time of a job that had its name."""

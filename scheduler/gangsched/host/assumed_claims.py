@@ -6,7 +6,7 @@ still bring the real objects, so a volume that no bound pod uses is taken back w
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
 from attrs import evolve
@@ -18,6 +18,7 @@ from gangsched.host.controller import Controller
 from gangsched.host.default import Host
 from gangsched.manifests.claims.assumed import are_made_up, assumed_uid, is_assumed
 from gangsched.manifests.reading.context import Context
+from gangsched.manifests.reading.own_annotations import MADE_UP
 from gangsched_framework.claims.devices import ResourceClaimTemplate
 from gangsched_framework.claims.of_pod import volume_claims
 from gangsched_framework.claims.stored import Stored
@@ -38,8 +39,24 @@ class AssumedClaims(Controller):
         self._host, self._core, self._admission, self._context = host, host.core, admission, context
         self._world, self._store = host.core.world, host.core.world.store
         self._world.on_claims_changed.append(self._claims_changed)
+        self.has_whole_input = False
+        """Whether what follows is a change to the cluster, even if no time has passed."""
 
     # --- what to assume -----------------------------------------------------------------------------------------------
+
+    def joining(self, node: Node, down: Mapping[str, Node]) -> Node:
+        """Return a new node, which counts as made up if a change adds it to made-up nodes.
+
+        A node of the input itself shows that there is a cluster to export the volumes from.
+        """
+        is_change = self.has_whole_input or self._core.now > 0
+        if is_change and MADE_UP not in node.annotations and self._has_made_up_nodes(down.values()):
+            return evolve(node, annotations={**node.annotations, MADE_UP: "true"})
+        return node
+
+    def joining_pool(self, pool: Pool, down: Mapping[str, Node]) -> Pool:
+        template = self.joining(pool.template, down)
+        return pool if template is pool.template else evolve(pool, template=template)
 
     def _claims_changed(self, old: Pod | Stored | None, new: Pod | Stored | None) -> None:
         if isinstance(new, Pod):
@@ -75,8 +92,9 @@ class AssumedClaims(Controller):
                 for claim in lacking:
                     self._provide(claim)
 
-    def _has_made_up_nodes(self) -> bool:
-        return are_made_up(chain(self._world.nodes.values(), (pool.template for pool in self._world.pools.values())))
+    def _has_made_up_nodes(self, down: Iterable[Node] = ()) -> bool:
+        templates = (pool.template for pool in self._world.pools.values())
+        return are_made_up(chain(self._world.nodes.values(), templates, down))
 
     def _claims_without_volume(self, pod: Pod) -> Iterator[PersistentVolumeClaim]:
         """Yield each claim of the pod whose class is missing, and a new claim for each one that is missing itself."""

@@ -41,6 +41,9 @@ class Observer:
     def node_failing(self, node: Node) -> None:
         """The node is about to be deleted because it has failed. It is applied again if it is repaired."""
 
+    def node_updated_while_down(self, node: Node) -> None:
+        """A node that has failed is updated. It is applied in this form if it is repaired."""
+
     # --- decisions ----------------------------------------------------------------------------------------------------
 
     def cycle_ended(self, report: CycleReport) -> None:

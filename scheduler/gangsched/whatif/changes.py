@@ -42,7 +42,7 @@ def add(engine: Simulator, sources: Sequence[Source], finished: FinishedPods) ->
         for name, taint in list(new_taints(old_nodes, engine)):
             reason, leaves = f"the taint {taint.key} of {name}", partial(must_leave, engine, taint)
             evicted.update(finished.delete_on(engine, name, reason, leaves))
-            pods = list(filter(leaves, api.jobs.by_node().pods(name)))
+            pods = [pod for pod in api.jobs.by_node().pods(name) if leaves(pod) and not pod.deleting]
             api.evict(pods, EntityKey(f"node/{name}"))
             evicted.update({pod.key: reason for pod in pods})
 
@@ -104,12 +104,10 @@ def _commonest(engine: Simulator) -> Node:
 def drain(engine: Simulator, names: Sequence[str], finished: FinishedPods) -> dict[str, str]:
     """Cordon the nodes and evict their pods. Returns pod key -> reason for each evicted pod.
 
-    The victim of an earlier eviction is left out. It keeps its node until its grace period ends, as without the drain.
+    A pod that is terminating already is left out. It keeps its node, as it does without the drain.
     """
     nodes = [named_node(engine.core, "--drain", name) for name in names]
-    terminating = set(filter(engine.api_server.is_leaving, engine.core.world.pods))
-    evicted = _drained(engine, nodes, finished, "drain")
-    return {key: reason for key, reason in evicted.items() if key not in terminating}
+    return _drained(engine, nodes, finished, "drain")
 
 
 def _drained(engine: Simulator, nodes: Sequence[Node], finished: FinishedPods, noun: str) -> dict[str, str]:
@@ -119,7 +117,7 @@ def _drained(engine: Simulator, nodes: Sequence[Node], finished: FinishedPods, n
         for node in nodes:
             reason = f"{noun} of {node.name}"
             evicted.update(finished.delete_on(engine, node.name, reason))
-            evicted.update({pod.key: reason for pod in engine.api_server.drain(node)})
+            evicted.update({pod.key: reason for pod in engine.api_server.drain(node, waits=False)})
 
     engine.api_server.request(remove_pods)  # a job that loses several pods at once restarts only once
     return evicted
@@ -138,6 +136,9 @@ def delete(engine: Simulator, text: Source, namespace: str | None, finished: Fin
     nodes = [node for obj in deletion.objects if isinstance(obj, Node) and (node := engine.core.node(obj.name))]
     evicted = _drained(engine, nodes, finished, "deletion")
     for node in nodes:
-        deletion.objects += api.jobs.by_node().pods(node.name)
+        left = list(api.jobs.by_node().pods(node.name))
+        # The deletion cuts a victim's grace period short.
+        evicted.update({pod.key: f"deletion of {node.name}" for pod in left if api.is_leaving(pod.key)})
+        deletion.objects += left
     api.carry_out(deletion)
     return evicted

@@ -105,6 +105,7 @@ def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> tuple[d
     holds the problems that the changes cause in the queue configuration.
     """
     before = QueueSet.of(changed.decoder, changed.core)
+    changed.api_server.assumed_claims.has_whole_input = True
     with changed.api_server.admitting_later():
         evicted = changes.drain(changed, trial.drain, finished)
         for target in trial.delete:

@@ -99,6 +99,14 @@ def test_a_drain_does_not_evict_a_pod_that_is_already_preempted():
     assert in_grace_period().whatif(drain="n").document()["evicted"] == []
 
 
+def test_neither_a_drain_nor_a_taint_evicts_a_terminating_pod_of_a_dump(file):
+    dump = file(node(), bare(meta={"deletionTimestamp": "2026-01-01T00:00:00Z"}, nodeName="n"))
+    tainted = file(node() | {"spec": {"taints": [{"key": "repair", "effect": "NoExecute"}]}})
+    for change in (("--drain", "n"), ("--add", tainted)):
+        answer = gangsched_json("whatif", "-f", dump, *change)
+        assert answer["evicted"] == answer["deleted"] == []
+
+
 def test_a_deleted_job_is_not_stranded(file):
     args = "-f", file(node(), node("m", 0), *running()), "--drain", "n", "--delete", "job/a"
     assert "stranded" not in found(*args)

@@ -360,8 +360,7 @@ class Autoscaler(Controller):
         del self._unneeded[name]
         self._has_shrunk, self._draining[name] = True, None
         if not self._is_drained(name):
-            running = [pod for pod in self._api.drain(self._world.nodes[name]) if not pod.deleting]
-            self.evicted[pool.name] += len(running)
+            self.evicted[pool.name] += len(self._api.drain(self._world.nodes[name]))
         self._remove_if_drained(name)
 
     def _is_drained(self, name: str) -> bool:

@@ -9,10 +9,8 @@ from typing import Literal
 from attrs import evolve
 
 from gangsched.manifests.objects.pools import HOSTNAME
+from gangsched_framework.objects import POOL_NAME as POOL_NAME
 from gangsched_framework.objects import Node, Pool
-
-POOL_NAME = "gangsched.dev/pool"
-"""A label of each node that a pool has added. Two pools may have templates with the same labels."""
 
 
 def pool_of(node: Node, pools: Mapping[str, Pool]) -> str:

@@ -11,6 +11,7 @@ from typing import Any
 from attrs import astuple, evolve
 
 from gangsched.documents.errors import describe, invalid
+from gangsched.host.server.node_updates import updated_node
 from gangsched.manifests.claims.assumed import is_assumed
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim
@@ -19,7 +20,6 @@ from gangsched_framework.durations import SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.job_rules import follows_its_pods
 from gangsched_framework.objects import ClusterObject, CompositePodGroup, Group, Node, Pod, PodGroup, Queue
-from gangsched_framework.resources import NOTHING
 from gangsched_framework.uids import is_server_uid
 from gangsched_framework.values import Unset
 
@@ -120,20 +120,6 @@ def updated_group(current: Group, new: Group) -> Group:
         conditions=current.conditions,
         phase=current.phase,
     )
-
-
-def updated_node(current: Node, new: Node) -> Node:
-    """``new`` with the identity of ``current``. Without a status, it keeps what the kubelet has written."""
-    if not (new.written_allocatable or new.conditions) and new.allocatable == NOTHING:
-        new = evolve(
-            new,
-            allocatable=current.allocatable,
-            written_allocatable=current.written_allocatable,
-            conditions=current.conditions,
-            images=new.images or current.images,
-            declared_features=new.declared_features or current.declared_features,
-        )
-    return evolve(new, uid=current.uid, creation_timestamp=current.creation_timestamp, is_dated=current.is_dated)
 
 
 def _updated_queue(current: Queue, new: Queue) -> Queue:

@@ -7,12 +7,14 @@ from collections.abc import Iterable
 from functools import lru_cache
 
 from gangsched.manifests.dumps.facts import Facts
+from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.objects.metadata import Metadata
 from gangsched.manifests.reading.amounts import amounts_of
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw, each, part
 from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.validation.cluster import validate_node
+from gangsched_framework.node_edits import NEVER_APPLIED, NodeEdit
 from gangsched_framework.objects import ContainerImage, Node, Taint
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.resources import Resources
@@ -42,6 +44,8 @@ def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
         field = "capacity"
     round_up = context.defaults.api_defaulting
     amounts = part(status, field, lambda raw: _amounts(tuple(raw.items()), round_up)) or ()
+    # A server reports all of a node's labels, so its object is no edit even if the status was cut off.
+    is_reported = bool(meta.labels) and is_from_server(manifest)
     return Node(
         name=meta.name,
         uid=meta.uid,
@@ -56,7 +60,16 @@ def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
         images=each(status, "images", _image),
         conditions=each(status, "conditions", lambda c: (c.get("type") or "", c.get("status") or "")),
         declared_features=tuple(status.get("declaredFeatures") or ()),
+        as_edit=None if amounts or is_reported else _edit(manifest.get("metadata") or {}, spec),
+        last_applied=NEVER_APPLIED if is_reported else None,
     )
+
+
+def _edit(metadata: Raw, spec: Raw) -> NodeEdit:
+    def nulls(field: str) -> tuple[str, ...]:
+        return tuple(key for key, value in (metadata.get(field) or {}).items() if value is None)
+
+    return NodeEdit((*metadata, *spec), nulls("labels"), nulls("annotations"))
 
 
 @lru_cache(maxsize=1024)

@@ -9,7 +9,13 @@ from typing import Any
 from gangsched.documents.errors import found, invalid
 from gangsched.manifests import Decoder
 from gangsched.notes import Tell
-from gangsched.traces.cluster.nodes import Present, named_nodes, nodes_from_rows, read_queues_and_custom_objects
+from gangsched.traces.cluster.nodes import (
+    Present,
+    as_listed,
+    named_nodes,
+    nodes_from_rows,
+    read_queues_and_custom_objects,
+)
 from gangsched.traces.events import EventSource
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.custom_objects import CustomObject
@@ -42,7 +48,7 @@ def _given_nodes(given: Any, source: EventSource, tell: Tell) -> list[Node]:
         is_table = first.keys().isdisjoint(("apiVersion", "metadata", "items"))
     else:
         is_table = hasattr(given, "itertuples") or (isinstance(first, list | tuple) and bool(first))
-    return nodes_from_rows(given, tell, limit_pods) if is_table else _objects(Node, given, source.decoder)
+    return nodes_from_rows(given, tell, limit_pods) if is_table else as_listed(_objects(Node, given, source.decoder))
 
 
 def cluster_queues(given: Any, decoder: Decoder) -> list[Queue | CustomObject]:

@@ -39,6 +39,7 @@ from gangsched_framework.custom_objects import CustomObject
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU as GPU
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
+from gangsched_framework.node_edits import NEVER_APPLIED
 from gangsched_framework.objects import ClusterObject, HyperNode, Node, Pool, Queue, ResourceQuota
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.quantity import UNIT, round_up_to_milli
@@ -156,7 +157,12 @@ def read_nodes(
     nodes = read_only(Node, path, decoder, "--nodes")
     if not nodes:  # no error, because an event trace or another file may bring the nodes
         decoder.tell(f"{path}: the file holds no Node, so --nodes adds none")
-    return nodes
+    return as_listed(nodes)
+
+
+def as_listed(nodes: Sequence[Node]) -> list[Node]:
+    """Return the nodes as ones that came with their labels and taints, so that a later edit keeps those."""
+    return [evolve(node, last_applied=NEVER_APPLIED) for node in nodes]
 
 
 def nodes_from_rows(rows: object, tell: Callable[[str], None], limit_pods: bool = True) -> list[Node]:

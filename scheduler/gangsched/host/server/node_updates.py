@@ -1,0 +1,108 @@
+"""Applies a manifest to a known node. One with a status describes the whole node, and one without is an edit."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Mapping
+
+from attrs import evolve
+
+from gangsched.host.outages import without_maintenance
+from gangsched.manifests.reading.own_annotations import MADE_UP
+from gangsched_framework.errors import did_you_mean
+from gangsched_framework.node_edits import NEVER_APPLIED, LastApplied, NodeEdit
+from gangsched_framework.objects import POOL_NAME, Node
+from gangsched_framework.resources import NOTHING
+from gangsched_framework.uids import is_server_uid
+
+_CORDON = "node.kubernetes.io/unschedulable"
+"""The taint that a cluster gives a node for as long as it is cordoned."""
+
+
+def has_status(node: Node) -> bool:
+    return bool(node.written_allocatable or node.conditions) or node.allocatable != NOTHING
+
+
+def updated_node(current: Node, new: Node) -> Node:
+    """Return what the node ``current`` becomes when ``new`` is applied to it. It keeps its identity."""
+    current = without_maintenance(current)
+    if new.as_edit is not None and not has_status(new):
+        new = _edited(current, new, new.as_edit)
+    elif new.last_applied is None:
+        added = _added_to(_as_it_came(current), new)
+        new = evolve(new, last_applied=evolve(added, first_labels=added.labels))
+    if MADE_UP in current.annotations:
+        new = evolve(new, annotations={**new.annotations, MADE_UP: "true"})
+    if not has_status(new):
+        new = evolve(
+            new,
+            allocatable=current.allocatable,
+            written_allocatable=current.written_allocatable,
+            conditions=current.conditions,
+            images=new.images or current.images,
+            declared_features=new.declared_features or current.declared_features,
+        )
+    return evolve(new, uid=current.uid, creation_timestamp=current.creation_timestamp, is_dated=current.is_dated)
+
+
+def _edited(current: Node, new: Node, edit: NodeEdit) -> Node:
+    """Return ``new`` with the labels, annotations, taints and cordon that ``current`` keeps."""
+    kept, first_labels = _as_it_came(current), _last_applied(current).first_labels
+    stated = new.labels
+    if "labels" not in edit.fields:
+        stated = {key: value for key, value in current.labels.items() if key in first_labels}
+    came_cordoned = current.unschedulable and any(taint.key == _CORDON for taint in kept.taints)
+    is_cordoned = new.unschedulable if "unschedulable" in edit.fields else came_cordoned
+    kept_taints = tuple(taint for taint in kept.taints if is_cordoned or taint.key != _CORDON)
+    node = evolve(
+        new,
+        labels=_without({**kept.labels, **stated}, edit.null_labels),
+        annotations=_without({**kept.annotations, **new.annotations}, edit.null_annotations),
+        taints=new.taints if "taints" in edit.fields else kept_taints,
+        unschedulable=is_cordoned,
+    )
+    return evolve(node, as_edit=None, last_applied=evolve(_added_to(kept, node), first_labels=first_labels))
+
+
+def _last_applied(node: Node) -> LastApplied:
+    """Return what the user's manifests have added. Before the first update, that is all or nothing."""
+    if node.last_applied is not None:
+        return node.last_applied
+    is_from_manifest = bool(node.written_allocatable) or node.as_edit is not None
+    if not is_from_manifest or is_server_uid(node.uid) or POOL_NAME in node.labels:
+        return NEVER_APPLIED
+    return evolve(_added_to(Node(node.name), node), first_labels=tuple(node.labels))
+
+
+def _as_it_came(node: Node) -> Node:
+    """Return the node without what the user's manifests have added. A value that they have changed stays changed."""
+    own = _last_applied(node)
+    return evolve(
+        node,
+        labels=_without(node.labels, own.labels),
+        annotations=_without(node.annotations, own.annotations),
+        taints=tuple(taint for taint in node.taints if (taint.key, taint.effect) not in own.taints),
+    )
+
+
+def _added_to(old: Node, new: Node) -> LastApplied:
+    old_taints, new_taints = ([(taint.key, taint.effect) for taint in node.taints] for node in (old, new))
+    return LastApplied(
+        labels=tuple(_without(new.labels, old.labels)),
+        annotations=tuple(_without(new.annotations, old.annotations)),
+        taints=tuple(taint for taint in new_taints if taint not in old_taints),
+    )
+
+
+def _without(entries: Mapping[str, str], keys: Container[str]) -> dict[str, str]:
+    return {key: value for key, value in entries.items() if key not in keys}
+
+
+def slips_of_new_node(node: Node, *others: Mapping[str, Node], now: int) -> Iterator[str]:
+    """Yield a warning if a new node can take no pod, as when it was meant to edit one of the ``others``."""
+    if not node.allocatable.pods and node.allocatable != NOTHING:
+        yield "a node's capacity has no `pods`, so it takes no pod; set that field (110 is the usual number)"
+    elif node.as_edit is not None and not has_status(node):
+        names = [name for nodes in others for name, other in nodes.items() if other.as_edit is None]
+        if names or now:  # else the input just has nodes without a status
+            fix = did_you_mean(node.name, names) or "; check its name, or give it status.allocatable"
+            yield f"there is no node {node.name} to edit, so its manifest adds a node without any capacity{fix}"

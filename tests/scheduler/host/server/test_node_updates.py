@@ -1,0 +1,104 @@
+"""A Node without a status edits the known node."""
+
+import pytest
+from attrs import evolve
+
+from gangsched import Engine, engine_at
+from gangsched.replay.nodes import nodes_of
+from gangsched_framework.objects import Pool
+from tests.node_manifests import GPU_TAINT, REPAIR, STATUS, edit
+
+
+def whole(**meta):
+    return edit(labels={"rack": "a"}, meta=meta, taints=[GPU_TAINT]) | {"status": STATUS}
+
+
+def engine_with(*objects):
+    engine = Engine()
+    engine.apply(*objects)
+    return engine
+
+
+def after(engine, *edits):
+    """The node's short labels and its taints."""
+    engine.apply(*edits)
+    (node,) = engine.core.world.nodes.values()
+    assert node.allocatable.pods == 110
+    return {key: value for key, value in node.labels.items() if "/" not in key}, [taint.key for taint in node.taints]
+
+
+def of_pool():
+    node = engine_with(whole(name="n")).core.world.nodes["n"]
+    return engine_at([{"submit": 9, "duration": 1, "gpus": 1}], 0, pool=[Pool("n", node, max=1, min=1)], quiet=True)
+
+
+SOURCES = {
+    "server": lambda: engine_with(whole(uid="4f2a")),
+    "recording": lambda: engine_with(whole(resourceVersion="7")),
+    "list": lambda: engine_at([{"submit": 9, "duration": 1, "gpus": 1}], 0, [whole()], quiet=True),
+    "pool": of_pool,
+}
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_a_node_loses_what_it_came_with_only_explicitly(source):
+    engine = SOURCES[source]()
+    assert after(engine, edit(unschedulable=True)) == ({"rack": "a"}, ["gpu"])
+    both = edit(labels={"team": "x", "rack": "b"}, taints=[GPU_TAINT, REPAIR])
+    assert after(engine, both) == ({"rack": "b", "team": "x"}, ["gpu", "repair"])
+    assert after(engine, edit()) == ({"rack": "b"}, ["gpu"])
+    assert after(engine, edit(labels={"rack": None}, taints=[])) == ({}, [])
+    assert after(engine, edit()) == ({}, [])
+
+
+def test_what_the_users_manifest_has_set_goes_when_an_edit_leaves_it_out():
+    engine = engine_with(whole())
+    assert after(engine, edit(unschedulable=True)) == ({"rack": "a"}, [])
+    assert after(engine, edit(labels={"rack": "a", "team": "x"}), edit()) == ({"rack": "a"}, [])
+    assert after(engine, edit(labels={"team": "x"})) == ({"team": "x"}, [])
+
+
+def test_a_manifest_with_a_status_describes_the_whole_node():
+    engine = engine_with(whole(uid="4f2a"))
+    assert after(engine, edit(labels={"team": "x"}) | {"status": STATUS}) == ({"team": "x"}, [])
+    assert after(engine, edit(unschedulable=True)) == ({"team": "x"}, [])
+
+
+def test_a_clusters_cordon_stays_until_an_edit_lifts_it_with_its_taint():
+    taints = [GPU_TAINT, {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}]
+    engine = engine_with(whole(uid="4f2a") | {"spec": {"unschedulable": True, "taints": taints}})
+    engine.apply(edit(labels={"team": "x"}))
+    assert engine.core.world.nodes["n-1"].unschedulable
+    assert after(engine, edit(unschedulable=False)) == ({"rack": "a"}, ["gpu"])
+    assert not engine.core.world.nodes["n-1"].unschedulable
+
+
+def test_a_fork_and_a_checkpoint_know_what_an_edit_has_added(tmp_path):
+    engine = SOURCES["list"]()
+    engine.apply(edit(labels={"team": "x"}, taints=[GPU_TAINT, REPAIR]))
+    engine.save(tmp_path / "saved")
+    for copy in (engine.fork(), Engine.load(tmp_path / "saved"), engine):
+        assert after(copy, edit()) == ({"rack": "a"}, ["gpu"])
+
+
+def test_a_servers_node_needs_no_record_as_in_an_older_checkpoint():
+    node = engine_with(whole(uid="4f2a", resourceVersion="7")).core.world.nodes["n-1"]
+    assert after(engine_with(evolve(node, last_applied=None)), edit(labels={})) == ({"rack": "a"}, ["gpu"])
+
+
+def test_an_edit_of_a_node_that_is_down_keeps_its_capacity():
+    engine = engine_with(whole(uid="4f2a"))
+    engine.api_server.fail_node(engine.core.node("n-1"))
+    engine.apply(edit(labels={"team": "x"}))
+    engine.api_server.repair_node("n-1")
+    assert (after(engine), engine.warnings) == (({"rack": "a", "team": "x"}, ["gpu"]), [])
+
+
+def test_an_edit_of_an_unknown_node_names_the_nearest():
+    engine = engine_with(nodes_of("12x8gpu"), edit("node-02"))
+    assert engine.warnings == []
+    assert 'did you mean "node-01"?' in engine.whatif(add=edit("node-1")).warnings[0]
+    engine.apply(edit("node-1"))
+    assert engine.warnings == [
+        'there is no node node-1 to edit, so its manifest adds a node without any capacity; did you mean "node-01"?'
+    ]
