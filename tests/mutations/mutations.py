@@ -1038,7 +1038,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _plugins(
         "backfill/run_times",
         "backfill counts nodes that a job cannot get",
-        " if any(_may_take(node, spec) for node in nodes))",
+        " if _may_take(node, pod.spec))",
         ")",
     ),
     _plugins(

@@ -31,6 +31,10 @@ class NoBackfill:
             return True
         return just_failed and not any(self._handle.snapshot.table.pods)
 
+    def estimates_version(self) -> int:
+        """Return a number that changes when the queue must hand over its waiting jobs again, for new estimates."""
+        return self._times.version()
+
     def backfill_limit(self, first: JobShape, other: JobShape) -> int:
         return -1
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 from fractions import Fraction
+from typing import NamedTuple
 
 from gangsched_framework.backfill import request_of
 from gangsched_framework.durations import FOREVER, duration_of, estimate_of
@@ -14,14 +15,25 @@ from gangsched_framework.job_times import JobProgress, ends_with, is_planned_as_
 from gangsched_framework.matching.selectors import compile_node_terms, matches_any, matches_selector
 from gangsched_framework.objects import EntityKey, Group, Node, Pod
 from gangsched_framework.pod_spec import PodSpec
-from gangsched_framework.speeds import NORMAL, at_speed, runs_with
+from gangsched_framework.speeds import NORMAL, Speeds, at_speed, runs_with
 from gangsched_plugins.common.tolerations import untolerated_hard_taint
+
+
+class _Slowest(NamedTuple):
+    """The slowest node that a pod could use, if there is one."""
+
+    pod: Pod
+    speed: Fraction = NORMAL
+    node: Node | None = None
 
 
 class RunTimes:
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
-        self._slowest: dict[Hashable, Fraction] = {}
+        self._cluster: object = None
+        self._present = Speeds()
+        self._version = 0
+        self._slowest: dict[Hashable, _Slowest] = {}
         self._of_gangs: dict[Hashable, Fraction] = {}
         self._progress: dict[EntityKey, JobProgress | None] = {}
 
@@ -32,7 +44,30 @@ class RunTimes:
         """
         if not self._handle.speeds:
             return length
+        self._follow_nodes()
         return at_speed(length, min(map(self._slowest_for, {pod.spec: pod for pod in pods}.values())))
+
+    def version(self) -> int:
+        """Return a number that changes when the nodes or pools have outdated a result of ``of_waiting``."""
+        if self._slowest:
+            self._follow_nodes()
+        return self._version
+
+    def _follow_nodes(self) -> None:
+        """Find the slowest node again for each pod whose own has gone, or that could use a slower new one."""
+        table, pools = self._handle.snapshot.table, getattr(self._handle, "pools", ())
+        table.settle()
+        if self._cluster == (table.classes, pools):
+            return
+        before = set(self._present.nodes)
+        self._cluster, self._present = (table.classes, pools), self._handle.speeds.among(table.nodes, pools)
+        present = set(self._present.nodes)
+        arrived = Speeds(self._present.rules, (node for node in self._present.nodes if node not in before))
+        for key, old in self._slowest.items():
+            new = _slowest_of(arrived if old.node is None or old.node in present else self._present, old.pod)
+            if old.node not in present or (new.node is not None and new.speed < old.speed):
+                self._slowest[key] = new
+                self._version += new.speed != old.speed
 
     def whole_job_of(self, pod: Pod) -> Group | None:
         """Return the root group of the pod's job, if the job's run time is read from that group."""
@@ -65,10 +100,8 @@ class RunTimes:
         rules = tuple((spec.node_selector or {}).items()), spec.node_affinity, spec.tolerations
         key = request_of(spec.requests.requested), rules, speeds.cells_of(pod)
         if key not in self._slowest:
-            by_speed = speeds.slowest_first(pod)
-            usable = (speed for speed, nodes in by_speed if any(_may_take(node, spec) for node in nodes))
-            self._slowest[key] = next(usable, NORMAL)
-        return self._slowest[key]
+            self._slowest[key] = _slowest_of(self._present, pod)
+        return self._slowest[key].speed
 
     def pods_moved(self) -> None:
         """Clear the cached speed and progress of each running gang, because the gang's pods may have changed nodes.
@@ -119,6 +152,12 @@ class RunTimes:
     def _node_named(self, name: str) -> Node | None:
         info = self._handle.snapshot.node(name)
         return None if info is None else info.node
+
+
+def _slowest_of(speeds: Speeds, pod: Pod) -> _Slowest:
+    by_speed = speeds.slowest_first(pod)
+    usable = (_Slowest(pod, speed, node) for speed, nodes in by_speed for node in nodes if _may_take(node, pod.spec))
+    return next(usable, _Slowest(pod))
 
 
 def _may_take(node: Node, spec: PodSpec) -> bool:
