@@ -4,18 +4,22 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from contextlib import contextmanager
+from functools import cache, partial
 from itertools import groupby
 from typing import Any
 
 from gangsched.api import Engine, Source
-from gangsched.documents.columns import duration
+from gangsched.documents.columns import duration, listed
 from gangsched.documents.errors import found, printable
+from gangsched.host.server.node_updates import has_status, updated_node
 from gangsched.host.server.sources import deleted_by_watch
 from gangsched.manifests.kueue.store import is_of_kueue
+from gangsched.manifests.objects.pools import HOSTNAME
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.sources import is_pipe
 from gangsched.notes import Tell, as_warning
+from gangsched.replay.fleet import idle_nodes_warning
 from gangsched.replay.options import ReplayOptions, nanoseconds, timed_changes
 from gangsched.replay.playing.player import Stop
 from gangsched.replay.queues import ONLY_UNDER_KUEUE
@@ -25,8 +29,9 @@ from gangsched.traces.cluster.nodes import with_shared_gpus
 from gangsched.traces.events import EventSource
 from gangsched.traces.plain_manifests import is_about_a_class
 from gangsched.traces.tables.trace import TableTrace
-from gangsched_framework.errors import GangschedError, InputError
-from gangsched_framework.objects import ClusterObject, Node, Pool
+from gangsched_framework.errors import GangschedError, InputError, did_you_mean
+from gangsched_framework.objects import DEFAULT_QUEUE, POOL_NAME, ClusterObject, Node, Pool
+from gangsched_framework.policies import ROOT_QUEUE
 from gangsched_framework.speeds import models_of
 
 
@@ -36,12 +41,17 @@ class Changes:
     def __init__(self, options: ReplayOptions, source: EventSource, engine: Engine, tell: Tell) -> None:
         self._source, self._tell = source, tell
         self._last_change: int | None = None
+        self._reader = cache(partial(_reader_like, engine))
+        self._added_nodes: dict[str, int] = {}
+        """When each node arrived that a change has added."""
+        self._queues: dict[str, None] = {}
+        """The Queues without children that a change has applied."""
         self.stops: list[Stop] = []
         self.machines: list[Node | Pool] = []
         """The nodes and pools that the changes apply, except those of functions."""
         until = None if options.until is None else nanoseconds(options.until, "until")
         for text, changes in timed_changes(options.at).items():
-            stops = list(self._stops_at(text, changes, engine))
+            stops = list(self._stops_at(text, changes))
             if until is None or nanoseconds(text, "at") <= until:
                 self.stops += stops
             else:
@@ -49,11 +59,32 @@ class Changes:
 
     def nodes_beside(self, known: Sequence[Node]) -> list[Node]:
         """Return the nodes that the changes add to the ``known`` ones."""
-        nodes = {each.name: each for each in self.machines if isinstance(each, Node)}
+        nodes = dict[str, Node]()
+        for each in self.machines:
+            if isinstance(each, Node) and has_status(each):
+                nodes.setdefault(each.name, each)
         names = {node.name for node in known} if nodes else ()
         return [node for name, node in nodes.items() if name not in names]
 
-    def _stops_at(self, text: str, changes: Sequence[Any], engine: Engine) -> Iterator[Stop]:
+    def updates_of(self, known: Sequence[Node]) -> Iterator[Node]:
+        """Yield what each change makes of a ``known`` node. Warn if one replaces a node and so drops its labels."""
+        nodes = {node.name: node for node in known} if self.machines else {}
+        dropped: dict[str, None] = {}
+        for new in self.machines:
+            if isinstance(new, Node) and (old := nodes.get(new.name, new)) is not new:
+                if has_status(new):
+                    dropped |= {key: None for key in old.labels if key not in new.labels and key != HOSTNAME}
+                nodes[new.name] = updated_node(old, new)
+                yield nodes[new.name]
+        if dropped:
+            self._tell(
+                as_warning(
+                    "--at: a Node with a status replaces the whole node, which loses the label "
+                    f"{listed(map(printable, dropped))}; to keep that, repeat it, or give a manifest without a status"
+                )
+            )
+
+    def _stops_at(self, text: str, changes: Sequence[Any]) -> Iterator[Stop]:
         """A stop for each function, and one for each run of objects, which are applied together."""
         time = nanoseconds(text, "at")
         for are_functions, alike in groupby(changes, callable):
@@ -61,8 +92,29 @@ class Changes:
                 yield from (Stop(time, partial(self._call, text, function), may_only_look=True) for function in alike)
             else:
                 sources = list(alike)
-                self.machines += (obj for obj in _read(text, sources, engine) if isinstance(obj, Node | Pool))
+                self.machines += (obj for obj in self._read(text, sources) if isinstance(obj, Node | Pool))
                 yield Stop(time, partial(self._apply, text, sources))
+
+    def _read(self, text: str, sources: Sequence[Source]) -> list[ClusterObject]:
+        try:
+            return _read(text, sources, self._reader())
+        except InputError:  # it may only clash with an earlier change, whose objects are gone by its time
+            self._reader.cache_clear()
+            return _read(text, sources, self._reader())
+
+    @contextmanager
+    def _changing(self, engine: Engine) -> Iterator[None]:
+        """Note the nodes that the block adds and the Queues that it applies, for ``warnings``."""
+        world = engine.core.world
+        nodes, queues = {*world.nodes, *engine.api_server.outages.down}, dict(world.queues)
+        engine.api_server.assumed_claims.has_whole_input = True
+        yield
+        for name, node in world.nodes.items():
+            if name not in nodes and node.allocatable.pods and POOL_NAME not in node.labels:
+                self._added_nodes.setdefault(name, engine.now)
+        self._queues |= {name: None for name, queue in world.queues.items() if queue is not queues.get(name)}
+        for name in (ROOT_QUEUE, DEFAULT_QUEUE, *(queue.parent for queue in world.queues.values())):
+            self._queues.pop(name, None)
 
     def _apply(self, text: str, sources: Sequence[Source], engine: Engine) -> None:
         def is_left_out(manifest: Raw) -> bool:
@@ -71,7 +123,7 @@ class Changes:
                 self._tell(as_warning(f"--at {text} skips Kueue's objects: {ONLY_UNDER_KUEUE}"))
             return is_skipped
 
-        with engine.decoder.leaving_out(is_left_out):
+        with self._changing(engine), engine.decoder.leaving_out(is_left_out):
             engine.apply(sources)
         self._last_change = engine.now
         self._complete_nodes(engine)
@@ -79,7 +131,8 @@ class Changes:
     def _call(self, text: str, function: Callable[[Engine], object], engine: Engine) -> None:
         """Call a user's function. Raises GangschedError if the replay could not follow what the function has done."""
         now, core, requests = engine.now, engine.core, engine.api_server.requests
-        function(engine)
+        with self._changing(engine):
+            function(engine)
         if engine.core is not core or engine.now != now:
             act = "moved the clock of" if engine.core is core else "reconfigured"
             raise GangschedError(
@@ -98,7 +151,7 @@ class Changes:
         known = {model for node in speeds.nodes for model in models_of(node)}
         known.update(model for rule in speeds.rules for model in rule.models)
         for node in engine.core.world.nodes.values():
-            if known.isdisjoint(models := models_of(node)):
+            if has_status(node) and known.isdisjoint(models := models_of(node)):
                 self._tell(
                     as_warning(
                         f"--speed: a function has added a node of the new model {printable(models[0])}, which gets no "
@@ -118,7 +171,9 @@ class Changes:
                 engine.apply(complete)
 
     def warnings(self, records: Records, left: Sequence[Stop]) -> Iterator[str]:
-        """Yield warnings about changes that came too late. ``left`` has the stops that the replay did not reach."""
+        """Yield warnings about changes without effect. ``left`` has the stops that the replay did not reach."""
+        yield from self._unused_queues(records)
+        yield from self._unused_nodes(records)
         if left:
             yield f"--at: the replay gave up before {duration(left[0].time)}, so it made no change from then on"
         ends = (job.end for job in records.whole_jobs)
@@ -128,21 +183,45 @@ class Changes:
                 "makes the replay longer, which lowers the utilisation"
             )
 
+    def _unused_queues(self, records: Records) -> Iterator[str]:
+        if not self._queues:
+            return
+        used = dict.fromkeys(name for job in records.jobs for name in (job.queue, job.cluster_queue) if name)
+        if unused := [name for name in self._queues if name not in used]:
+            fix = did_you_mean(unused[0], map(printable, used)) or f"; the jobs are in {listed(map(printable, used))}"
+            yield f"--at: no job is in the Queue {listed(map(printable, unused))}{fix}"
 
-def _read(text: str, sources: Sequence[Source], engine: Engine, *, strict: bool = True) -> list[ClusterObject]:
-    """Return the objects of one change. Another engine reads them, so that the replay's does not learn of them yet."""
-    for path in filter(is_pipe, sources):
-        raise found(f"the pipe {printable(str(path))}", "a file, because the replay reads it twice", "--at")
+    def _unused_nodes(self, records: Records) -> Iterator[str]:
+        """Warn if no job has used any of the nodes that arrived at one time, although jobs waited after that."""
+        if not (added := self._added_nodes):
+            return
+        spans = (span for job in records.whole_jobs for span in job.spans_queued(records.end))
+        last_wait = max((end for start, end in spans if end > start), default=0)
+        waits_for_ever = any(job.placed is None and job.deleted is None for job in records.whole_jobs)
+        used = {added[run.node] for run in records.pods.runs() if run.node in added}
+        if idle := [name for name, time in added.items() if time not in used and (waits_for_ever or time < last_wait)]:
+            yield f"--at: {idle_nodes_warning(listed(map(printable, idle)))}"
+
+
+def _reader_like(engine: Engine) -> Engine:
+    """Return another engine to read the changes, so that the replay's does not learn of them before their time."""
     reader = Engine(feature_gates=engine.gates, on_warning=lambda _text: None)
     context = reader.decoder.context
-    context.kinds, context.strict = engine.decoder.context.kinds, strict
-    context.operator_gangs = engine.decoder.context.operator_gangs
+    context.kinds, context.operator_gangs = engine.decoder.context.kinds, engine.decoder.context.operator_gangs
+    return reader
+
+
+def _read(text: str, sources: Sequence[Source], reader: Engine, *, strict: bool = True) -> list[ClusterObject]:
+    """Return the objects of one change."""
+    for path in filter(is_pipe, sources):
+        raise found(f"the pipe {printable(str(path))}", "a file, because the replay reads it twice", "--at")
+    reader.decoder.context.strict = strict
     try:
         with reader.api_server.planning():
             objects = reader.api_server.read(f"at {text}", [deleted_by_watch(each) or each for each in sources])
     except InputError as problem:
         if strict and is_about_a_class(problem):  # the trace may add that class before the change applies
-            return _read(text, sources, engine, strict=False)
+            return _read(text, sources, reader, strict=False)
         if not any(isinstance(each, str | os.PathLike) for each in sources):
             problem.where = f"at {text}"
         raise

@@ -14,7 +14,7 @@ from gangsched.host.pools.members import grown_to
 from gangsched.notes import Tell, as_advice, as_warning
 from gangsched.replay.options import ReplayOptions
 from gangsched.replay.playing.ledger import Ledger, PodRecord
-from gangsched.replay.playing.node_time import Lease, NodeTime
+from gangsched.replay.playing.node_time import Lease, NodeTime, priced_as
 from gangsched.replay.results.cost import Cost, period_of
 from gangsched.replay.results.records import Records
 from gangsched.replay.results.summary import ReplaySummary
@@ -55,6 +55,8 @@ class Fleet:
         self._shape_texts = list(map(str, by_model.parts_of(options.add_nodes)))
         self._added, self._shapes = added_nodes(self._shape_texts, limit_pods=limit_pods)
         self.added_names = frozenset(node.name for node in self._added)
+        self.of_changes: Sequence[Node | Pool] = ()
+        """What ``at`` applies. It needs speeds and prices, but says nothing of the nodes on which a history ran."""
         self.speeds = Speeds()
         self._nodes: Sequence[Node] = ()
         self._has_other_speeds = False  # than 1, among the nodes that are not added
@@ -140,20 +142,22 @@ class Fleet:
     def match(self, nodes: Sequence[Node]) -> None:
         """Match the GPU model names in ``--speed`` and ``--price`` with the models of ``nodes``, and store the result.
 
-        ``nodes`` must hold every node that may exist at any time in the replay.
+        ``nodes`` must hold every node that may exist at any time in the replay, except those ``of_changes``.
         """
         self._nodes = nodes
         self._advise_flags(nodes)
         if not self:
             return
-        example_of = {models_of(node): node for node in reversed([*nodes, *self._shapes])}
+        later = dict.fromkeys(filter(priced_as, _possible_nodes(self.of_changes)))
+        nodes = [node for node in nodes if priced_as(node) and node not in later]
+        example_of = {models_of(node): node for node in reversed([*nodes, *later, *self._shapes])}
         known = sorted({model for models in example_of for model in models})
         own = {model for node in nodes if node.name not in self.added_names for model in models_of(node)}
         # A more exact name comes first, as A100-80GB does before A100.
         rows = sorted(self._rows, key=lambda row: (-len(row.cells) - bool(row.model), -len(row.model)))
         labels = self._labels("--speed", (row.model for row in rows if row.model), known, own)
         rules = (SpeedRule(labels.get(row.model, ()), row.cells, row.speed.as_integer_ratio()) for row in rows)
-        self.speeds = Speeds(rules, nodes if rows else ())
+        self.speeds = Speeds(rules, [*later, *nodes] if rows else ())  # for a name, the last node counts
         changing = (rule for rule in self.speeds.rules if rule.speed != (1, 1))
         self._has_other_speeds = any(not rule.models or own.intersection(rule.models) for rule in changing)
         for model, names in self._labels("--price", sorted(self._given_prices, key=len), known, own).items():
@@ -207,7 +211,7 @@ class Fleet:
                 "such nodes, or give it a model, as in 4x8gpu,model=H100",
                 "--price",
             )
-        model = NO_GPU if NO_GPU in models else printable(models[0])
+        model = printable(models[0])
         raise invalid(f"the node {node} has no price; add --price {model}=AMOUNT", "--price")
 
     def cost(self, records: Records, node_time: NodeTime | None = None) -> Cost | None:
@@ -218,10 +222,11 @@ class Fleet:
         if not self._given_prices:
             return None
         leases = (
-            [Lease(node.name, "", 0, models=models_of(node)) for node in self._nodes]
+            [Lease(node.name, "", 0, models=priced_as(node)) for node in self._nodes]
             if node_time is None
             else node_time.leases
         )
+        leases = [lease for lease in leases if lease.models]
         prices = {lease.models: self._price_of(lease.models, lease.node) for lease in leases}
         pool_minimums = {} if node_time is None else node_time.pool_minimums()
         return Cost(leases, prices, period_of(records), records.end, pool_minimums)
@@ -240,10 +245,7 @@ class Fleet:
         if self._added and summary.queued.maximum:
             used = {run.node for run in summary.records.pods.runs()}
             if used.isdisjoint(self.added_names):
-                yield (
-                    "jobs waited, but no pod ran on an added node; give the added nodes the size, the partition and "
-                    "the labels that the jobs ask for, or raise the jobs' quota"
-                )
+                yield idle_nodes_warning("an added node")
 
     def warnings(self, ledger: Ledger) -> Iterator[str]:
         """Yield the warnings about ``--speed`` that are known only after the replay has finished.
@@ -278,6 +280,13 @@ class Fleet:
                     "[job has|jobs have] a pod that uses no GPU. The replay still applies the speed of that pod's node",
                 )
             )
+
+
+def idle_nodes_warning(nodes: str) -> str:
+    return (
+        f"jobs waited, but no pod ran on {nodes}; give the added nodes the size, the partition and the labels that "
+        "the jobs ask for, or raise the jobs' quota"
+    )
 
 
 def _possible_nodes(objects: Sequence[object]) -> list[Node]:

@@ -6,6 +6,8 @@ exceptions that keep the traces of earlier releases working are in ``old_traces.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from attrs import evolve
 
 from gangsched.api import Engine
@@ -22,7 +24,7 @@ from gangsched.manifests.workloads.keys import key_of_manifest, workload_key
 from gangsched.traces.annotations import at, check_group, duration_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, Manifest, TraceEvent
-from gangsched_framework.errors import InputError
+from gangsched_framework.errors import InputError, did_you_mean
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
 
@@ -89,7 +91,7 @@ class Client(Observer):
         identity, new = event.identity, event.obj
         known = self.known.get(identity)
         if known is None:
-            raise missing(event)
+            raise missing(event, self._engine.core.world.nodes if identity.kind == "Node" else ())
         if event.dependents is not None:
             self._delete_tree(known, event.dependents)
         elif new is None:
@@ -214,6 +216,7 @@ def exists(identity: Identity) -> InputError:
     return at(identity, invalid("the object already exists; update it, or delete it before adding it again"))
 
 
-def missing(event: TraceEvent) -> InputError:
+def missing(event: TraceEvent, names: Iterable[str] = ()) -> InputError:
     verb = "deletion" if event.verb == "delete" else "update"
-    return at(event.identity, invalid(f"the object does not exist; check its name, or add it before this {verb}"))
+    fix = f"check its name, or add it before this {verb}{did_you_mean(event.identity.name, names)}"
+    return at(event.identity, invalid(f"the object does not exist; {fix}"))

@@ -13,15 +13,17 @@ from attrs import define, frozen
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.observer import Observer
 from gangsched.host.pools.members import pool_of
+from gangsched.host.server.node_updates import has_status
 from gangsched.replay.playing.ledger import Ledger
 from gangsched.traces.times import seconds
+from gangsched_framework.gpus import GPU_MODEL
 from gangsched_framework.objects import ClusterObject, Node, Pool
 from gangsched_framework.speeds import models_of
 
 
 @define(eq=False)
 class Lease:
-    """One node's time in the cluster. ``ready`` is None while it boots, and ``removed`` while it exists."""
+    """One node's time in the cluster with one model. ``ready`` is None while it boots, and ``removed`` to its end."""
 
     node: str
     pool: str
@@ -66,7 +68,7 @@ class NodeTime(Observer):
         self._failing = ""
 
     def node_ordered(self, node: Node) -> None:
-        self._open[node.name] = Lease(node.name, pool_of(node, self._pools), self._ledger.now, models=models_of(node))
+        self._open[node.name] = Lease(node.name, pool_of(node, self._pools), self._ledger.now, models=priced_as(node))
         self.leases.append(self._open[node.name])
 
     def applied(self, obj: ClusterObject) -> None:
@@ -75,10 +77,24 @@ class NodeTime(Observer):
                 self.node_ordered(obj)
             if (lease := self._open[obj.name]).ready is None:
                 lease.ready = self._ledger.now
+            self._follow_model(obj)
         elif isinstance(obj, Pool):
             self._pools[obj.name] = obj
             for name, node in self._ledger.nodes.items():
                 self._open[name].pool = pool_of(node, self._pools) or self._open[name].pool
+
+    def node_updated_while_down(self, node: Node) -> None:
+        self._follow_model(node)
+
+    def _follow_model(self, node: Node) -> None:
+        """Start another lease if the node's model has changed, since its price changes too."""
+        lease, models, now = self._open[node.name], priced_as(node), self._ledger.now
+        if lease.ordered == now:
+            lease.models = models
+        elif lease.models != models:
+            self._open[node.name] = Lease(node.name, lease.pool, now, now, models=models)
+            self.leases.append(self._open[node.name])
+            lease.removed = now
 
     def node_failing(self, node: Node) -> None:
         self._failing = node.name
@@ -119,12 +135,19 @@ class NodeTime(Observer):
         busy, counted_until = Counter[str](), Counter[str]()
         for start, stop, node in runs:
             leases = leases_of[node]
-            lease = leases[max(0, bisect_right(leases, start, key=lambda lease: lease.ordered) - 1)]
-            start, stop = max(start, counted_until[node], lease.ordered), min(stop, lease.end(end))
-            if stop > start:
-                busy[lease.pool] += stop - start
-                counted_until[node] = stop
+            first = max(0, bisect_right(leases, start, key=lambda lease: lease.ordered) - 1)
+            last = bisect_right(leases, stop, key=lambda lease: lease.ordered)  # a pod may outlast its node's model
+            for lease in leases[first:last]:
+                since, until = max(start, counted_until[node], lease.ordered), min(stop, lease.end(end))
+                if until > since:
+                    busy[lease.pool] += until - since
+                    counted_until[node] = until
         return busy
+
+
+def priced_as(node: Node) -> tuple[str, ...]:
+    """Return the names under which the node may have a price. Without a status and a model, it has none."""
+    return models_of(node) if has_status(node) or node.labels.get(GPU_MODEL) else ()
 
 
 def _peak(leases: Sequence[Lease]) -> int:

@@ -57,15 +57,17 @@ class Pools:
     """The pools of one cluster. Jobs' partitions are ignored if no node has one. The same holds for GPU models.
 
     ``added`` names the nodes of ``--add-nodes``. Their labels never take another node away from a job. ``gpu`` is the
-    resource that the jobs' GPUs stand for.
+    resource that the jobs' GPUs stand for. ``changed`` has what nodes become later, as by a new GPU model.
     """
 
-    def __init__(self, nodes: Sequence[Node] = (), added: Collection[str] = (), gpu: str = GPU) -> None:
-        self._nodes, self._added, self.gpu = nodes, added, gpu
+    def __init__(
+        self, nodes: Sequence[Node] = (), added: Collection[str] = (), gpu: str = GPU, changed: Sequence[Node] = ()
+    ) -> None:
+        self._nodes, self._added, self.gpu, self._changed = nodes, added, gpu, changed
         own = [node for node in nodes if node.name not in added] or nodes
         self._own_models = _models_of(own)
         lacks_models = not self._own_models and any(node.allocatable.get(gpu) for node in own)
-        self._models = set() if lacks_models else _models_of(nodes)
+        self._models = set() if lacks_models else _models_of((*nodes, *changed))
         self._partitions = _partitions_of(nodes) if _partitions_of(own) else set()
         self._time_limits = {
             label: int(value[:-1]) * SECOND
@@ -134,13 +136,15 @@ class Pools:
         values = tuple(sorted({label for model in models for label in self._labels_of(model)}))
         keys = [partition_label(name) for name in partitions]
         of_queue = (self._queue_rule(queue),) if queue else ()
-        nodes = [
-            node
-            for node in self._nodes
-            if (not values or node.labels.get(GPU_MODEL) in values)
-            and (not keys or any(key in node.labels for key in keys))
-            and all(_has_label(node, rule) for rule in of_queue)
-        ]
+
+        def is_member(node: Node) -> bool:
+            return (
+                (not values or node.labels.get(GPU_MODEL) in values)
+                and (not keys or any(key in node.labels for key in keys))
+                and all(_has_label(node, rule) for rule in of_queue)
+            )
+
+        nodes = list(filter(is_member, self._nodes)) or list(filter(is_member, self._changed))
         capacities = _capacities(nodes, self.gpu)
         before_adding = capacities - _capacities((node for node in nodes if node.name in self._added), self.gpu)
         if not values and not keys and not queue:

@@ -131,15 +131,22 @@ class TableTrace:
         self._on_default_nodes = True
         return named_nodes(self._layout.nodes.split(" + "), self.decoder, limit_pods=self.limits_pods)
 
-    def run_on(self, nodes: Sequence[Node], profiles: Collection[str], added: Collection[str] = ()) -> None:
+    def run_on(
+        self,
+        nodes: Sequence[Node],
+        profiles: Collection[str],
+        added: Collection[str] = (),
+        changed: Sequence[Node] = (),
+    ) -> None:
         """Set the cluster. ``added`` names those of its nodes that come from ``--add-nodes``.
 
-        Its profiles give the scheduler's name, and its nodes decide how jobs are split into pods.
+        Its profiles give the scheduler's name, and its nodes decide how jobs are split into pods. ``changed``
+        has what ``--at`` makes of them.
         """
         self.scheduler = DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in profiles else next(iter(profiles))
         own = [node for node in nodes if node.name not in added] or nodes
         self._node_milli_cpu = max((node.allocatable.milli_cpu for node in own), default=0)
-        self.pools = Pools(nodes, added, gpu_resource(nodes))
+        self.pools = Pools(nodes, added, gpu_resource(nodes), changed)
         self._nodes, self._added = nodes, added
 
     @cached_property
