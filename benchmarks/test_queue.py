@@ -41,12 +41,12 @@ def test_event_releases_backlog(gangsched_benchmark):
 
 
 def test_backoff_releases_backlog(gangsched_benchmark):
-    """The backoff of 250 rejected gangs ends. A node that came meanwhile has space for one of them."""
+    """The backoff of 500 rejected gangs ends, and they start on nodes that came meanwhile."""
     engine = Engine()
-    engine.apply(node("old", gpus=0), *(gang(f"gang-{i}", pods=8) for i in range(250)))
+    engine.apply(node("old", gpus=0), *(gang(f"gang-{i}", pods=8) for i in range(500)))
     engine.run_ready()
-    engine.apply(node("new", gpus=8))
-    assert len(engine.queue_state().backoff) == 250
+    engine.apply([node(f"new-{i}", gpus=8) for i in range(500)])
+    assert len(engine.queue_state().backoff) == 500
 
     def retry(fork):
         fork.advance(60)
@@ -54,4 +54,4 @@ def test_backoff_releases_backlog(gangsched_benchmark):
 
     result = gangsched_benchmark(retry, start=engine)
 
-    assert (result.pods, len(result.bindings)) == (2000, 8)
+    assert len(result.bindings) == 500 * 8
