@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
+from datetime import timedelta
 from pathlib import Path
 from statistics import harmonic_mean, median, median_high, median_low
 from typing import Any
@@ -25,6 +26,7 @@ from gangsched.bench.workload import Workload
 from gangsched.config.plugin_loading import plugin_sources
 from gangsched.gc_tuning import calm_collector
 from gangsched.host.server.sources import flat
+from gangsched_framework.durations import SECOND, time_argument
 from gangsched_framework.errors import GangschedError, GangschedWarning
 
 LEAST_OVERRUN = 2
@@ -39,7 +41,7 @@ def benchmark_engine(
     *sources: Source | Callable[[Engine], object],
     case: str | None = None,
     rounds: int = 5,
-    limit: float = 10.0,
+    limit: float | str | timedelta = 10.0,
     by_plugin: bool = False,
     warmup: bool = False,
     start: Engine | None = None,
@@ -52,6 +54,7 @@ def benchmark_engine(
     ``_on_warnings`` receives the warnings of the last timed round's engine, which the test itself cannot reach.
     """
     _refuse_names_of_cases(sources)
+    limit = _in_seconds(limit)
     drive = next(filter(callable, sources), None)
     if start is not None or drive is not None:
         _check_start(start, sources, [*options, *(["case"] if case else [])])
@@ -89,6 +92,10 @@ def benchmark_engine(
     if by_plugin:
         _store_times_by_plugin(benchmark, new_trial, limit)
     return outcome
+
+
+def _in_seconds(limit: float | str | timedelta) -> float:
+    return time_argument("limit", limit, "seconds") / SECOND if isinstance(limit, str | timedelta) else limit
 
 
 def _refuse_names_of_cases(sources: Sequence[object]) -> None:

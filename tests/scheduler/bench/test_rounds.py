@@ -3,6 +3,7 @@
 import subprocess
 import sys
 import threading
+from datetime import timedelta
 from itertools import count
 from types import SimpleNamespace
 
@@ -131,6 +132,12 @@ def test_groups_of_one_pod_have_the_rate_of_their_pods():
     outcomes, benchmark = (Outcome(1, seconds, 1, groups_per_second=1 / seconds) for seconds in (1, 3)), Benchmark()
     benchmark_trials(benchmark, lambda: SimpleNamespace(run=lambda _: next(outcomes)), 2, 10)
     assert benchmark.extra_info["groups_per_second"] == pytest.approx(1e6 / benchmark.extra_info["us_per_pod"])
+
+
+@pytest.mark.parametrize("limit", [90, "1.5min", timedelta(seconds=90)])
+def test_the_limit_takes_every_form_of_a_duration(monkeypatch, limit):
+    monkeypatch.setattr("gangsched.bench.fixture.benchmark_trials", lambda _, __, ___, seconds, ____: seconds)
+    assert benchmark_engine(Benchmark(), NODE, limit=limit) == 90
 
 
 def test_the_percentiles_cover_the_cycles_of_all_timed_rounds():
