@@ -9,7 +9,7 @@ from datetime import timedelta
 from functools import cache
 
 import pytest
-from attrs import evolve
+from attrs import asdict, evolve
 
 from gangsched import Engine, GangschedError
 from gangsched_framework.objects import Pool
@@ -143,6 +143,14 @@ def remembered(scheduler):
         *kueue_manifests.queue("d", 4),
         make_node("built").obj(),
     ]
+
+
+def test_no_dict_of_the_reader_holds_a_container_whose_changes_would_not_be_logged():
+    engine = busy("kube").fork()
+    engine.apply(remembered("kube"))
+    fields = asdict(engine.decoder.context, recurse=False)
+    tables = [*fields.pop("facts").values(), *(each for each in fields.values() if isinstance(each, dict))]
+    assert not [value for table in tables for value in table.values() if isinstance(value, dict | list | set)]
 
 
 def checkpoint(engine, folder):

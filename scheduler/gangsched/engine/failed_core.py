@@ -45,12 +45,12 @@ def give_up(core: object, problem: BaseException) -> None:
 
 def harmless(core: object, problem: BaseException) -> None:
     """Declare that ``problem`` leaves the engine whole, as when a user's callback raises it between two cycles."""
-    core.__dict__["_harmless"] = problem
+    vars(problem)["_harmless_to"] = id(core)  # a core that held the exception would keep its frames alive
 
 
 def broken_off(core: object, problem: BaseException) -> None:
     """Give up the core, unless ``problem`` was declared harmless."""
-    if core.__dict__.get("_harmless") is not problem:
+    if vars(problem).get("_harmless_to") != id(core):
         give_up(core, problem)
 
 

@@ -23,7 +23,8 @@ _NOT_SAVED = ("facts", "where", "label")
 class UndoLog:
     """Restores every field of some attrs objects, so a new field needs no line here.
 
-    A dict may have an entry for each pod. So it is not copied, but replaced once by one that logs its writes.
+    A dict may have an entry for each pod. So it is not copied, but replaced once by one that logs its writes. Its
+    values must be replaced whole, and never changed in place.
     """
 
     def __init__(self) -> None:
