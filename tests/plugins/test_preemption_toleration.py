@@ -49,6 +49,8 @@ def test_who_is_exempt(size, minimum, seconds, priority, is_evicted):
 @pytest.mark.parametrize("idle", [False, True])
 def test_a_retry_on_an_unchanged_cluster_sees_that_the_time_has_passed(size, idle):
     engine = running(tolerant(200, 3600), idle=idle)
+    if not idle:
+        engine.on_report.append(lambda _: None)  # a watched engine skips no retry
     play(engine, waiter("w", size, 8, priority=150), seconds=3500)
     assert evicted(engine) == []
     play(engine.fork(), [], seconds=1)

@@ -180,6 +180,7 @@ def test_a_fork_and_run_go_on_from_the_skipped_retries():
     fast, plain = Engine(idle=True), Engine()
     for engine in (fast, plain):
         engine.apply(node("n0", "1"), pod("w", "2"))
+    plain.on_report.append(lambda _: None)  # a watched engine skips no retry
     plain.run_until(3301 * SECOND)
 
     (skipped,) = fast.run_until(3301 * SECOND)

@@ -10,7 +10,8 @@ queue.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, Self
@@ -25,7 +26,7 @@ from gangsched.engine.model.report import SESSION, CycleReport, NewOutcome, Skip
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
-from gangsched.engine.wiring import add_copy, wire
+from gangsched.engine.wiring import add_copy, stop_skipping, wire
 from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import GangschedError, whole
@@ -102,7 +103,7 @@ class Scheduler:
         self.frameworks = context.frameworks
         self.queue = context.queue
         self.algorithm = context.algorithm
-        self.retries = parts.retries
+        self.retries = parts.permits.retries
         self.accelerators = parts.accelerators
         self.columns = None if parts.accelerators is None else parts.accelerators.search.cache
         self._context = context
@@ -508,6 +509,23 @@ class Scheduler:
             self.accelerators._check()
 
     # --- skipped retries: forwarders to ``retries``, for a host that sets ``Settings.idle`` ---------------------------
+
+    @property
+    def _runs_skippable_retries(self) -> bool:
+        """Whether ``Settings.idle`` is off, and the other settings would let it skip retries."""
+        return self._parts.start_skipping is not None and not self.retries.may_skip
+
+    @contextmanager
+    def _as_if_idle(self) -> Iterator[None]:
+        """Skip retries in the block, which must settle them before it ends. They then count as cycles that ran."""
+        assert self._parts.start_skipping is not None
+        plain, skipping = self.retries, self._parts.start_skipping()
+        skipping.skipped = plain.skipped
+        self.retries = self.permits.retries = skipping
+        yield
+        stop_skipping(self._parts)
+        self._cycles_begun += skipping.skipped - plain.skipped
+        self.retries = self.permits.retries = plain
 
     @property
     def idle_retries(self) -> int:

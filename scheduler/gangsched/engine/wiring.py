@@ -67,7 +67,8 @@ class Parts:
     permits: Permits
     context: CycleContext
     accelerators: Accelerators | None
-    retries: Retries
+    start_skipping: Callable[[], Retries] | None
+    """Builds the retries of ``Settings.idle``. None if the other settings let no retry be skipped."""
     sessions: Sessions
 
 
@@ -98,7 +99,7 @@ def wire(
     _build_frameworks(profiles, registry, handle)
     queue = _queue(handle, registry, settings)
     algorithm = PodAlgorithm(snapshot, world.nominator, upstream)
-    accelerators = None if settings.oracle else _accelerators(handle, registry, algorithm, settings, queue, outbox)
+    accelerators = None if settings.oracle else _accelerators(handle, algorithm, settings)
     committer = Committer(world, clock, outbox, handle.at_permit)
     events = EventHandlers(world, queue, handle.frameworks, handle.at_permit)
     context = CycleContext(
@@ -116,12 +117,15 @@ def wire(
         accelerators or ORACLE,
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
-    retries = _retries(context, registry, accelerators)
+    skipping = None
+    if accelerators is not None and accelerators.memo is not None and _are_retries_predictable(settings, gates):
+        skipping = partial(_start_skipping, context, handle, registry, settings, accelerators, accelerators.memo)
+    retries = skipping() if settings.idle and skipping is not None else Retries(queue)
     permits = Permits(context, handle.at_permit, retries)
     handle.on_activate = permits.activate
     sessions = Sessions(partial(_volcano, registry, handle) if has_sessions else None, volcano, context.log)
     return Parts(
-        clock, handle, events, BindingCycle(context, events), permits, context, accelerators, retries, sessions
+        clock, handle, events, BindingCycle(context, events), permits, context, accelerators, skipping, sessions
     )
 
 
@@ -223,31 +227,36 @@ def _accelerate_backlog(queue: SchedulingQueue, handle: EngineHandle, registry: 
             backlog.no_reclaim = NoReclaim(handle)
 
 
-def _accelerators(
-    handle: EngineHandle,
-    registry: Registry,
-    algorithm: PodAlgorithm,
-    settings: Settings,
-    queue: SchedulingQueue,
-    outbox: Outbox,
-) -> Accelerators:
+def _accelerators(handle: EngineHandle, algorithm: PodAlgorithm, settings: Settings) -> Accelerators:
     world, snapshot = handle.world, handle.snapshot
     rotates = not all(framework.capabilities.all_nodes for framework in handle.frameworks.values())
     search = ColumnSearch(world, algorithm, rotates=rotates, scan=settings.scan, plans=settings.plans)
     boards = PlacementBoards(snapshot, search) if settings.boards else None
     answers = None if search.scanner is None else search.scanner.answers
     memo = Memo(world, world.nominator, search.cache, algorithm, answers) if settings.memo else None
-    may_skip = settings.idle and not settings.tracing
-    skipper = _retry_skipper(handle, registry, settings, queue, memo, outbox) if may_skip else None
-    return Accelerators(handle.tracer, search, boards, memo, skipper)
+    return Accelerators(handle.tracer, search, boards, memo, None)
 
 
-def _retries(context: CycleContext, registry: Registry, accelerators: Accelerators | None) -> Retries:
-    queue = context.queue
-    if accelerators is None or accelerators.memo is None or accelerators.skipper is None:
-        return Retries(queue)
-    skipper = accelerators.skipper
-    equal_pods = EqualPods(queue, context.frameworks, accelerators.memo, skipper)
+def _are_retries_predictable(settings: Settings, gates: Mapping[str, bool]) -> bool:
+    return (
+        settings.retry == "backoff"
+        and not settings.tracing
+        and settings.groups.child_order in ("name", "creation")
+        and not gates.get("SchedulerAsyncPreemption", False)
+    )
+
+
+def _start_skipping(
+    context: CycleContext,
+    handle: EngineHandle,
+    registry: Registry,
+    settings: Settings,
+    accelerators: Accelerators,
+    memo: Memo,
+) -> Retries:
+    queue, memo.lasting = context.queue, True
+    skipper = accelerators.skipper = _retry_skipper(handle, registry, settings, queue, memo, context.outbox)
+    equal_pods = EqualPods(queue, context.frameworks, memo, skipper)
     repeats = None
     if queue.settings.pop_from_backoff and not any(
         unrepeatable(each, registry) for each in context.frameworks.values()
@@ -256,20 +265,24 @@ def _retries(context: CycleContext, registry: Registry, accelerators: Accelerato
     return SkippingRetries(queue, context.algorithm, context.outbox, skipper, repeats, equal_pods)
 
 
+def stop_skipping(parts: Parts) -> None:
+    """Undo ``Parts.start_skipping``. Every skipped retry must be settled."""
+    accelerators, queue = parts.accelerators, parts.context.queue
+    assert accelerators is not None
+    assert accelerators.memo is not None
+    accelerators.skipper, accelerators.memo.lasting = None, False
+    queue.before_pod_change, queue.before_read = lambda _key, _status_only: None, lambda: None
+    queue.waiting.before_resume = lambda _tree: None
+
+
 def _retry_skipper(
     handle: EngineHandle,
     registry: Registry,
     settings: Settings,
     queue: SchedulingQueue,
-    memo: Memo | None,
+    memo: Memo,
     outbox: Outbox,
-) -> RetrySkipper | None:
-    """None if the result of a retry cannot be predicted under these settings."""
-    if memo is None or settings.groups.child_order not in ("name", "creation"):
-        return None
-    if settings.retry != "backoff" or handle.feature_gates.get("SchedulerAsyncPreemption", False):
-        return None
-    memo.lasting = True
+) -> RetrySkipper:
     order = RetryOrder(next(iter(handle.frameworks.values())))  # one QueueSort serves all profiles
     # Under sampling, even a failed attempt may move the start of the next node search.
     all_nodes = all(framework.capabilities.all_nodes for framework in handle.frameworks.values())

@@ -79,12 +79,11 @@ _POD_OR_GROUP = Pod | Group
 class ApiServer:
     """Applies, deletes, evicts and finishes objects for an engine. After each request, the controllers act.
 
-    ``idle`` is True if the core may skip retries that are sure to fail. ``settle`` writes the pod and group conditions
-    that those retries would have written.
+    ``settle`` writes the pod and group conditions that the skipped retries would have written.
     """
 
-    def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object], *, idle: bool) -> None:
-        self._host, self._core, self._decoder, self._settle, self._idle = host, host.core, decoder, settle, idle
+    def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object]) -> None:
+        self._host, self._core, self._decoder, self._settle = host, host.core, decoder, settle
         self.lifecycle = Lifecycle(host, decoder, settle)
         self.admission, self.workloads, self.jobs = (
             self.lifecycle.admission,
@@ -527,12 +526,12 @@ class ApiServer:
 
     def catch_up_pods(self) -> None:
         """Give the waiting plain pods the conditions that their skipped retries would have written."""
-        if self._idle and (late := self._core.retries.catch_up_pods()):
+        if late := self._core.retries.catch_up_pods():
             self._host.carry_out(late)
 
     def _catch_up_on(self, obj: ClusterObject) -> None:
         """Write the conditions that skipped retries owe the object, before an update reads its status."""
-        if self._idle and (late := self._core.before_update(obj)):
+        if self._core.retries.may_skip and (late := self._core.before_update(obj)):
             self._host.carry_out(late)
 
     def _put(self, obj: ClusterObject, *, replace: bool, is_own_object: bool = False) -> None:

@@ -46,7 +46,7 @@ class Permits:
     """
 
     def __init__(self, context: CycleContext, waiting: WaitingPods, retries: Retries) -> None:
-        self._context, self._waiting, self._retries = context, waiting, retries
+        self._context, self._waiting, self.retries = context, waiting, retries
         self._to_activate: list[Pod] = []
         self._unreported: deque[tuple[QueuedPodInfo, EndedWaits]] = deque()
 
@@ -77,7 +77,7 @@ class Permits:
         """Move to activeQ the pods that plugins have asked to activate since the last call."""
         if self._to_activate:
             pods, self._to_activate = self._to_activate, []
-            self._retries.changed()
+            self.retries.changed()
             self._context.queue.activate(pods)
 
     # --- verdicts -----------------------------------------------------------------------------------------------------
@@ -139,7 +139,7 @@ class Permits:
     def _end_waits(self, decided: list[WaitingPod]) -> EndedWaits:
         context, entity = self._context, self._entity_of(decided[0])
         attempt = decided[0].outcome.info.attempts
-        self._retries.changed()
+        self.retries.changed()
         earlier = context.outbox.waiting()  # an open cycle keeps its own decisions
         pods = {each.pod.key: self._end_wait(each) for each in decided}
         if decided[0].pod.group_key is not None:

@@ -21,6 +21,8 @@ from gangsched_queue.scheduling_queue import SchedulingQueue
 class Retries:
     """The plain implementation: it runs every retry at the time that the queue sets."""
 
+    may_skip = False
+
     def __init__(self, queue: SchedulingQueue) -> None:
         self._queue = queue
         self.skipped = 0

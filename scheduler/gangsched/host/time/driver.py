@@ -10,18 +10,18 @@ cycles. The callers differ in when they stop:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
-from contextlib import closing
+from collections.abc import Callable, Container, Iterator
+from contextlib import closing, contextmanager, nullcontext
 from itertools import takewhile
 from typing import Protocol
 
 from gangsched.engine.failed_core import give_up, harmless
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
 from gangsched.engine.model.report import SESSION, CycleReport, changes
-from gangsched.host.default import Host
 from gangsched.host.lifecycle import Lifecycle
-from gangsched.host.time.playback import Playback, PlayedEngine
+from gangsched.host.time.playback import Playback
 from gangsched.host.time.tried import Tried, wait_of
+from gangsched.host.time.vain_retries import VainRetries, WatchableEngine
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.queue_state import QueueState
@@ -31,12 +31,13 @@ EVICTIONS_AT_ONE_INSTANT = 100
 
 ``Loops`` notices most loops sooner. It misses those in which the user's own code creates the victim again.
 """
+WORTH_SKIPPING = 120 * SECOND
+"""To begin and end skipping, each waiting job is tried about twice. In a shorter time, it has few more retries."""
 _LONGEST_WAIT_FOR_FLUSH = 330 * SECOND
 """The queue retries a job that has been unschedulable for five minutes, and looks for such jobs every 30 seconds."""
 
 
-class _Engine(PlayedEngine, Protocol):
-    host: Host
+class _Engine(WatchableEngine, Protocol):
     lifecycle: Lifecycle
 
     def step(self) -> CycleReport | None: ...
@@ -50,6 +51,7 @@ class Driver:
 
     def __init__(self, engine: _Engine) -> None:
         self._engine = engine
+        self._vain = VainRetries(engine)
 
     # --- time ---------------------------------------------------------------------------------------------------------
 
@@ -63,22 +65,27 @@ class Driver:
             engine.api_server.end_due_work()
         engine.core.advance(max(0, time - engine.core.now))
 
-    def run_until(self, time: int, events: Callable[[], object] | None) -> None:
-        """Play every instant up to ``time``, and call ``events`` in the one at ``time``."""
-        engine = self._engine
+    def run_until(self, time: int, events: Callable[[], object] | None, *, may_skip: bool) -> None:
+        """Play every instant up to ``time``, and call ``events`` in the one at ``time``.
+
+        ``may_skip`` says that nobody can see the retries before that one.
+        """
+        engine, self._vain.count = self._engine, 0
         if engine.core.now < time:
             self._end_edits()
             engine.run_ready()
         while (due := engine.next_due()) is not None and due < time:
-            self.play_instant(due)
+            if may_skip and time - due > WORTH_SKIPPING and self._skip_to(time):
+                continue
+            self._vain.add(self.play_instant(due), stacklevel=3)
         self.play_instant(time, events)
         # Work with a duration of zero has just started, and ends now.
         while engine.lifecycle.clock.next_due() == time:
             self.play_instant(time)
 
-    def play_instant(self, time: int, events: Callable[[], object] | None = None) -> None:
+    def play_instant(self, time: int, events: Callable[[], object] | None = None) -> list[CycleReport]:
         self._begin_instant(time, events)
-        self._engine.run_ready()
+        return self._engine.run_ready()
 
     def _begin_instant(self, time: int, events: Callable[[], object] | None) -> None:
         engine = self._engine
@@ -102,20 +109,24 @@ class Driver:
         if lifecycle.records.edited_trees:
             self._engine.api_server.request(lifecycle.fail_edited_trees)
 
-    def run(self, max_cycles: int | None) -> list[CycleReport]:
-        """Run until nothing more can change, or ``max_cycles`` have run."""
+    def run(self, max_cycles: int | None, *, may_skip: bool) -> list[CycleReport]:
+        """Run until nothing more can change, or ``max_cycles`` have run. ``may_skip`` skips all that a replay does."""
         reports: list[CycleReport] = []
         self._end_edits()
         if self._engine.lifecycle.clock.enabled:
-            self._run_to_the_end(reports, max_cycles)
+            with self._skipping_as_a_replay(self._has_end_ahead, None) if may_skip else nullcontext():
+                self._run_to_the_end(reports, max_cycles)
         else:
             self._run_until_settled(reports, max_cycles)
         return reports
 
     def _run_to_the_end(self, reports: list[CycleReport], max_cycles: int | None) -> None:
         """Play each instant that a replay would play, up to an eviction loop."""
+        self._vain.count = counted = 0
         with closing(Playback(self._engine)) as playback:
             while self.run_cycles(reports, max_cycles, wait=False) and (time := playback.next_instant()) is not None:
+                self._vain.add(reports[counted:], stacklevel=4)
+                counted = len(reports)
                 playback.pass_time(time)
                 self._begin_instant(time, None)
 
@@ -288,6 +299,49 @@ class Driver:
         return core.queue.waits_for_time(ignoring=tried)
 
     # --- skipped retries ----------------------------------------------------------------------------------------------
+
+    def _skip_to(self, time: int) -> bool:
+        """Play on to just before ``time`` without the vain retries. Return False if there is nothing to skip yet.
+
+        An engine without ``idle`` is left as if every retry had run.
+        """
+        core, api = self._engine.core, self._engine.api_server
+        if core.retries.may_skip:
+            self._play_as_a_replay(time, by_space=True)
+            return True
+        if not core._runs_skippable_retries or core.queue.next_due() is None:
+            return False
+        # A tree whose pods a controller takes away is not tried again, so it would keep an earlier attempt's messages.
+        may_lose_pods = api.workloads.applied or api.kueue is not None or core.world.has_dump
+        # Stop between two flushes. At a whole second, a resumed tree would be in activeQ before the instant's events.
+        end = time // SECOND * SECOND - 1
+        with core._as_if_idle():
+            self._play_as_a_replay(end, by_space=not may_lose_pods)
+            core.jump(end)
+            core.queue.resume_all()
+            self.settle()
+        return True
+
+    def _play_as_a_replay(self, until: int, *, by_space: bool) -> None:
+        with self._skipping_as_a_replay(lambda: by_space, until):
+            while (due := self._engine.next_due()) is not None and due < until:
+                self.play_instant(due)
+
+    @contextmanager
+    def _skipping_as_a_replay(self, when: Callable[[], bool], exact_at: int | None) -> Iterator[None]:
+        """Also skip the retries of gangs and trees that lack space. See ``Retries.skip_without_space``."""
+        retries = self._engine.core.retries
+        retries.skip_below_minimum()
+        retries.skip_without_space(when, exact_at)
+        try:
+            yield
+        finally:
+            retries.skip_without_space(lambda: False, None)
+
+    def _has_end_ahead(self) -> bool:
+        """Whether ``run`` is sure to try every waiting job again."""
+        lifecycle = self._engine.lifecycle
+        return lifecycle.clock.next_due() is not None and lifecycle.loops.current is None
 
     def settle(self) -> tuple[Decision, ...]:
         """Write the conditions that the skipped retries would have written, and return those decisions."""

@@ -131,7 +131,10 @@ def test_the_bind_call_can_be_read_back():
 
 @pytest.mark.parametrize("idle", [False, True])
 def test_an_update_keeps_the_message_of_a_skipped_retry(idle):
-    engine = at(loaded(node("a"), *(pod(name, 9) for name in "pqr"), idle=idle), 400)
+    engine = loaded(node("a"), *(pod(name, 9) for name in "pqr"), idle=idle)
+    if not idle:
+        engine.on_report.append(lambda _: None)  # a watched engine skips no retry
+    at(engine, 400)
     engine.run_until(timedelta(seconds=401), lambda: engine.apply(node("b", 9)))
     engine.apply(pod("r", 9, meta={"labels": {"new": "yes"}}))
     assert engine.core.pod("default/r").condition("PodScheduled").message.startswith("0/2 nodes are available")

@@ -111,6 +111,8 @@ def test_an_added_job_queues_behind_the_dumps_unless_its_priority_is_higher(adde
 @pytest.mark.parametrize("idle", [False, True])
 def test_it_stays_behind_them_through_failed_attempts(idle):
     engine = loaded(node("a"), served(pod("running", nodeName="a")), served(pod("x")), served(pod("y")), idle=idle)
+    if not idle:
+        engine.on_report.append(lambda _: None)  # a watched engine skips no retry
     engine.apply(pod("alpha"), pod("beta"))
     order = ["default/running"]
     for _ in range(4):

@@ -24,6 +24,8 @@ class SkippingRetries(Retries):
     ``equal_pods`` skips the retries of plain pods that an event has woken. It learns their failures from ``repeats``.
     """
 
+    may_skip = True
+
     def __init__(
         self,
         queue: SchedulingQueue,

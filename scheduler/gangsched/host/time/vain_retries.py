@@ -1,0 +1,88 @@
+"""Decides whether an embedded engine may skip the retries that cannot succeed, and warns if it runs very many."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Protocol
+from warnings import warn
+
+from gangsched.engine.failed_core import harmless
+from gangsched.engine.model.report import SESSION, CycleReport
+from gangsched.engine.slow_paths import unrepeatable
+from gangsched.host.default import Host
+from gangsched.host.time.playback import PlayedEngine
+from gangsched_framework.errors import GangschedWarning
+from gangsched_framework.framework import Framework
+from gangsched_framework.profile import STAND_IN
+from gangsched_framework.registry import Registry
+
+MANY_RETRIES = 20_000
+_CALLED_FOR_RETRIES = ("step", "run_ready", "next_due")
+_NEVER_CACHED = ("queueSort", "preFilter", "preScore")
+
+
+class WatchableEngine(PlayedEngine, Protocol):
+    host: Host
+    registry: Registry
+    on_report: list[Callable[[CycleReport], None]]
+
+
+def is_watched(engine: WatchableEngine, base: type) -> bool:
+    """Return whether anybody could notice that a retry is skipped. ``base`` is the class without a user's overrides.
+
+    A callback may read the engine in the middle of a call. A benchmark listens to ``on_report``.
+    """
+    core, registry = engine.core, engine.registry
+    return bool(
+        engine.on_report
+        or engine.on_skipped
+        or engine.host.bind_call is not None
+        or engine.api_server.lifecycle.has_users_evict
+        or registry.controller_plugins
+        or core._context.log.on
+        or STAND_IN in core.frameworks  # the warnings about KAI come from the reports
+        or (core.volcano is not None and core.volcano.plugins.guards)
+        or any(getattr(getattr(engine, name), "__func__", None) is not vars(base)[name] for name in _CALLED_FOR_RETRIES)
+        or any(_may_count_calls(framework, registry) for framework in core.frameworks.values())
+    )
+
+
+def _may_count_calls(framework: Framework, registry: Registry) -> bool:
+    """Return whether the profile has a user's plugin that has not declared that its calls may be left out."""
+    if not any(map(registry.is_third_party, framework.plugins)):
+        return False
+    uncached = (ref.name for point in _NEVER_CACHED for ref in framework.profile.points.get(point, ()))
+    return any(map(registry.is_third_party, (*uncached, *unrepeatable(framework, registry))))
+
+
+class VainRetries:
+    """Counts the failed retries of one call, and tells the user once that ``idle`` would skip them."""
+
+    def __init__(self, engine: WatchableEngine) -> None:
+        self._engine = engine
+        self._has_warned = False
+        self.count = 0
+
+    def add(self, reports: Iterable[CycleReport], stacklevel: int) -> None:
+        """Count the cycles of one instant. ``stacklevel`` leads from the caller to the user's code."""
+        if self._has_warned or not self._engine.core._runs_skippable_retries:
+            return
+        before = self.count
+        self.count += sum(each.attempt > 1 and each.entity != SESSION and not each.changed for each in reports)
+        if before < MANY_RETRIES <= self.count:
+            self._warn(stacklevel + 2)
+
+    def _warn(self, stacklevel: int) -> None:
+        core = self._engine.core
+        if any(unrepeatable(each, self._engine.registry) for each in core.frameworks.values()):
+            return
+        self._has_warned = True
+        text = (
+            f"this call has retried waiting jobs {MANY_RETRIES:,} times in vain; Engine(idle=True) makes the same "
+            "decisions, but skips such retries and their reports"
+        )
+        try:
+            warn(text, GangschedWarning, stacklevel=stacklevel)
+        except GangschedWarning as problem:  # the user has turned warnings into errors
+            harmless(core, problem)
+            raise

@@ -1,0 +1,120 @@
+"""Which engines skip the retries that cannot succeed, and which say how to."""
+
+import warnings
+from datetime import timedelta
+
+import pytest
+
+from gangsched import Engine, GangschedWarning
+from gangsched.controllers import Controller
+from gangsched.engine.inspection import Inspector
+from gangsched.host.time import vain_retries
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+
+LATER = timedelta(seconds=200)
+
+
+def backlog(make=Engine, **options):
+    """A gang waits for a pod that runs for five minutes."""
+    engine = make(finish_by_duration=True, **options)
+    engine.apply(make_node("n").capacity(cpu=9, gpu=8, pods=110).obj())
+    engine.apply(make_pod("first").requests(gpu=8).annotation("gangsched.dev/duration", "300s").obj())
+    engine.run_ready()
+    engine.apply(make_pod_group("g").min_count(2).obj(), make_pods(2, "g").requests(gpu=4).in_group("g").obj())
+    return engine
+
+
+def skips(engine):
+    ran = []
+    Inspector(engine.core).before_each_cycle(ran.append)
+    assert engine.run_until(LATER) == []
+    assert engine.core.idle_retries == 0
+    return len(ran) < engine.queue_state().backoff[0].attempts
+
+
+def plugin(*methods, **declared):
+    return {"plugins": [type("Own", (), {**dict.fromkeys(methods, lambda *_: None), **declared})]}
+
+
+class OwnStep(Engine):
+    def step(self):
+        return super().step()
+
+
+class OwnController(Controller):
+    def reconcile(self, client): ...
+
+
+@pytest.mark.parametrize("options", [{}, plugin("filter", stateless=True)])
+def test_an_unwatched_engine_skips(options):
+    assert skips(backlog(**options))
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"make": OwnStep},
+        {"logging": True},
+        {"accelerators": False},
+        {"plugins": [OwnController]},
+        plugin("filter"),
+        plugin("permit"),
+        plugin("filter", pre_filter=lambda *_: (None, None), stateless=True),
+        plugin(sort_key=lambda _self, _entity: (0,)),
+    ],
+)
+def test_an_option_that_may_see_a_retry_keeps_them_all(options):
+    assert not skips(backlog(**options))
+
+
+@pytest.mark.parametrize("name", ["on_report", "on_skipped", "bind_call", "evict"])
+def test_so_does_a_callback(name):
+    engine = backlog()
+    if name.startswith("on_"):
+        getattr(engine, name).append(lambda _: None)
+    else:
+        setattr(engine.host, name, lambda _: None)
+    assert not skips(engine)
+
+
+def test_an_unwatched_run_with_idle_does_not_retry_a_tree_without_space():
+    engine = backlog(idle=True)
+    engine.apply(make_composite_pod_group("tree").min_group_count(2).obj())
+    for name in "ab":
+        engine.apply(make_pod_group(name).min_count(5).parent("tree").obj())
+        engine.apply(make_pods(5, name).requests(cpu=1).in_group(name).obj())
+    for n in range(1, 7):
+        engine.apply(make_pod(f"p{n}").requests(cpu=1).annotation("gangsched.dev/duration", f"{40 * n}s").obj())
+    watched = engine.fork()
+    watched.on_report.append(lambda _: None)
+    assert len(engine.run()) <= len(watched.run()) - 4
+
+
+@pytest.fixture
+def few(monkeypatch):
+    monkeypatch.setattr(vain_retries, "MANY_RETRIES", 5)
+
+
+@pytest.mark.parametrize("call", [lambda engine: engine.run(8), lambda engine: engine.run_until(engine.now + 10**11)])
+def test_many_vain_retries_in_one_call_warn_once_at_the_users_line(few, call):
+    engine = backlog()
+    with pytest.warns(GangschedWarning, match=r"Engine\(idle=True\)") as caught:
+        call(engine), engine.reconfigure(engine.config), call(engine)
+    assert [each.filename for each in caught] == [__file__]
+
+
+@pytest.mark.parametrize("options", [{"idle": True}, {"accelerators": False}, plugin("filter")])
+def test_no_warning_comes_if_idle_would_not_help(few, options, recwarn):
+    backlog(**options).run()
+    assert not recwarn
+
+
+def test_short_calls_do_not_add_up_and_the_warning_as_an_error_is_harmless(few):
+    engine = backlog()
+    with warnings.catch_warnings(action="error"):
+        for _ in range(3):
+            engine.run(4)
+        with pytest.raises(GangschedWarning):
+            engine.run()
+        engine.run()
+    assert len(engine.bindings) == 2
