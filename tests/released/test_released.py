@@ -67,7 +67,7 @@ def run_program(case, monkeypatch):
 @pytest.mark.quick(
     without=[
         *("0.1.0/replay-compare-sweep", "0.4.0/decisions", "0.5.0/fleet-and-maintenance"),
-        *("0.7.0/fixture", "0.8.0/fixture", "0.9.0/delay"),
+        *("0.7.0/fixture", "0.8.0/fixture", "0.9.0/delay", "1.0.0/fixture"),
     ]
 )
 @cases_with("python")
