@@ -35,6 +35,7 @@ plugins:
           docstring_options: {warnings: false}
 nav:
 - Home: README.md
+- docs/index.md
 - docs/tutorial.md
 - docs/concepts.md
 - examples/README.md

@@ -1,36 +1,65 @@
 """The examples of the READMEs work as printed."""
 
-from __future__ import annotations
+import shlex
 
-import contextlib
-import io
-import re
-from pathlib import Path
+import pytest
 
-README_PATH = Path(__file__).parent.parent / "README.md"
-README = README_PATH.read_text(encoding="utf-8")
+from tests.docs.pages import ROOT, assert_benchmark_shown, assert_pasted, assert_shown, blocks, follow, text_of
+from tests.scheduler.cli.command import gangsched
 
 
-def _block(language: str) -> str:
-    found = re.search(rf"^```{language}\n(.*?)^```", README, re.DOTALL | re.MULTILINE)
-    assert found is not None
-    return found[1]
+@pytest.mark.slow
+def test_the_first_command_prints_what_is_shown_and_fits_a_screen(monkeypatch):
+    monkeypatch.chdir(ROOT)
+    command = blocks("README.md", "bash")[0].partition("/gangsched ")[2]
+    result = gangsched(*shlex.split(command))
+    assert_shown(command, blocks("README.md", "")[0], result)
+    assert result.exit_code == 0
+    assert len(result.stdout.splitlines()) <= 36
+    assert max(map(len, result.stdout.splitlines())) <= 120
 
 
-def test_the_embedding_example_prints_what_the_readme_says() -> None:
-    printed = io.StringIO()
-    with contextlib.redirect_stdout(printed):
-        exec(compile(_block("python"), "README.md", "exec"), {})
-
-    assert printed.getvalue() == _block("text")
+def test_the_first_screen_has_both_commands_and_the_output():
+    screen = "".join(text_of("README.md").splitlines(keepends=True)[:45])
+    run, test = blocks("README.md", "bash")
+    assert screen.index(run) < screen.index(blocks("README.md", "")[0]) < screen.index(test)
 
 
-def test_the_embedding_example_has_at_most_ten_lines() -> None:
-    assert len([line for line in _block("python").splitlines() if line.strip()]) <= 10
+def test_the_rollback(monkeypatch):
+    monkeypatch.chdir(ROOT)
+    (step,) = follow("README.md#see-a-rollback")
+    assert_shown(*step)
+
+
+@pytest.mark.slow
+def test_the_stopped_replay(monkeypatch):
+    monkeypatch.chdir(ROOT)
+    assert_pasted("README.md#stop-a-replay-and-ask")
+
+
+def test_the_embedding_example_prints_what_the_readme_says():
+    assert_pasted("README.md#embed-it")
+
+
+def test_the_embedding_example_has_at_most_ten_lines():
+    (example,) = blocks("README.md#embed-it", "python")
+    assert len([line for line in example.splitlines() if line.strip()]) <= 10
+
+
+@pytest.mark.slow
+def test_the_benchmark(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert_benchmark_shown("README.md#benchmark-it")
+
+
+def test_the_index_lists_every_page():
+    pages = {path.relative_to(ROOT / "docs").as_posix() for path in ROOT.glob("docs/**/*.md")}
+    index = text_of("docs/index.md")
+    assert {page for page in pages if f"]({page})" not in index} == {"index.md"}
 
 
 def test_the_readme_of_the_scheduler_lists_every_folder() -> None:
-    package = README_PATH.parent / "scheduler/gangsched"
+    package = ROOT / "scheduler/gangsched"
     text = (package.parent / "README.md").read_text(encoding="utf-8")
     folders = {path.parent.name for pattern in ("*/__init__.py", "*/*/__init__.py") for path in package.glob(pattern)}
     assert sorted(name for name in folders if f"`{name}/`" not in text) == []

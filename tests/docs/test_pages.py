@@ -1,12 +1,10 @@
-"""The tutorial, the README and the first example of each page print what they show."""
+"""The tutorial and the embedding guide print what they show."""
 
 import runpy
-import subprocess
-import sys
 
 import pytest
 
-from tests.docs.pages import ROOT, assert_shown, blocks, follow
+from tests.docs.pages import assert_shown, blocks, follow
 from tests.scheduler.cli.command import gangsched
 
 
@@ -26,20 +24,6 @@ def test_the_tutorial_works_in_an_empty_folder(tmp_path, monkeypatch, capsys, be
 
     benchmark.disabled = True
     runpy.run_path("test_tree.py")["test_tree"](gangsched_benchmark, "drf")
-
-
-@pytest.mark.slow
-def test_the_examples_of_the_readme(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    steps = follow("README.md")
-    assert_shown(*next(steps))  # the replay needs no file of the repository
-    (tmp_path / "examples").symlink_to(ROOT / "examples")
-    (serving,) = steps
-    assert_shown(*serving)
-    benchmark = subprocess.run(
-        [sys.executable, "-m", "pytest", "test_cycle.py"], capture_output=True, text=True, check=True
-    )
-    assert "NodeResourcesFit" in benchmark.stdout
 
 
 def test_a_wrong_transcript_is_noticed():

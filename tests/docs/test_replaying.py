@@ -54,6 +54,7 @@ def run_python(page):
 
 def test_the_guide_to_a_replay_needs_no_other_file():
     Path("examples").unlink()
+    assert exit_codes("docs/guides/replay.md#a-first-trace") == [0]
     assert exit_codes("docs/guides/replay.md#replay-your-jobs") == [0, 0]
 
 
@@ -178,12 +179,3 @@ def test_two_run_folders_are_compared():
     moved = [sum(a[key] != b[key] for a, b in zip(packed, spread, strict=True)) for key in ("node", "bound")]
     assert moved == [8954, 1922]
     assert '<             "type": "MostAllocated",' in answer.stdout
-
-
-@pytest.mark.slow
-@pytest.mark.not_in_ci
-def test_the_study_of_the_readme_prints_what_it_shows_and_fits_a_screen():
-    command = blocks("README.md", "bash")[0].partition("/gangsched ")[2]
-    shown = text_of("README.md").partition("<!-- study -->\n```\n")[2].partition("```")[0]
-    assert gangsched(*shlex.split(command)).stdout == shown
-    assert (len(shown.splitlines()) <= 25, max(map(len, shown.splitlines())) <= 100) == (True, True)

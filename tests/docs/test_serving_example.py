@@ -1,7 +1,7 @@
 """The example of prefill and decode keeps each part in one rack, and leaves the third decode replica waiting."""
 
 from gangsched import Engine
-from tests.docs.pages import ROOT
+from tests.docs.pages import ROOT, assert_shown, follow
 
 
 def test_the_serving_example():
@@ -18,3 +18,9 @@ def test_the_serving_example():
         "decode-1-worker": ["b", "b"],
     }
     assert engine.why("pcs/chat").cause == "topology"
+
+
+def test_the_reference_shows_its_table(monkeypatch):
+    monkeypatch.chdir(ROOT)
+    (step,) = follow("docs/reference/inputs.md#kinds")
+    assert_shown(*step)

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.docs.pages import assert_shown, blocks, follow
+from tests.docs.pages import ROOT, assert_shown, blocks, follow
 from tests.scheduler.cli.command import gangsched
 
 PAGE = "docs/guides/sharing.md"
@@ -20,7 +20,7 @@ def script(tmp_path, monkeypatch):
 
 
 def test_the_transcripts(script):
-    steps = list(follow(PAGE))
+    steps = [*follow(f"{PAGE}#take-turns"), *follow(f"{PAGE}#take-a-share-back")]
     assert len(steps) == 2
     for step in steps:
         assert_shown(*step)
@@ -35,3 +35,14 @@ def test_reclaim_gives_the_share_back_under_each_sort(sort, script, tmp_path):
     assert summary["preemption"]["victims"] == 4
     assert summary["delay_seconds"]["max"] == 3600
     assert summary["gpu_seconds"]["lost"] == 0
+
+
+@pytest.mark.slow
+@pytest.mark.not_in_ci
+def test_the_study_prints_what_it_shows_and_fits_a_screen(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    ((_, shown, result),) = follow(f"{PAGE}#compare-three-policies-over-ten-days")
+    assert result.stdout == shown
+    assert len(shown.splitlines()) <= 25
+    assert max(map(len, shown.splitlines())) <= 100

@@ -1,4 +1,4 @@
-"""The event trace of the README's study is what its generator writes, and its training jobs are Philly's."""
+"""The event trace of the README is what its generator writes, and its training jobs are Philly's."""
 
 import gzip
 import json
