@@ -97,7 +97,6 @@ _INTERNAL = (
         "beside_the_point",
         "titles",
         "titled",
-        "yet_to_bind",
         "seed_warnings",
         "tenant_override",
     ),

@@ -70,7 +70,7 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
 def _for_command_line(answer: Answer, options: ClusterOptions) -> Answer:
     """Name the cluster in the remedies. The answer is for the end of a run, since the user has no engine to run on."""
     remedies = (for_cluster(remedy, options.kubeconfig, options.kube_context) for remedy in answer.remedies)
-    return evolve(answer, remedies=tuple(remedies), yet_to_bind=0)
+    return evolve(answer, remedies=tuple(remedies), _upcoming=None)
 
 
 def _print_in_two_parts(engine: Engine, name: str, namespace: str | None, options: ClusterOptions) -> None:

@@ -18,6 +18,7 @@ from gangsched.why.answers import aftermath, in_cluster, in_model, podless
 from gangsched.why.answers.autoscaling import with_autoscaler
 from gangsched.why.answers.case import Case, Question
 from gangsched.why.answers.completion import completed, with_prevention
+from gangsched.why.answers.upcoming import with_upcoming_start
 from gangsched.why.answers.walked import open_steps, with_steps
 from gangsched.why.causes.kueue import owners_of_workload
 from gangsched.why.causes.members import lost_minimum, shortfall
@@ -79,7 +80,8 @@ def answer_to(case: Case) -> Answer | None:
     if answer is None:
         return None
     answer = aftermath.with_happened(case, completed(case, with_autoscaler(case, answer)))
-    return _with_released_name(case, with_steps(case, with_prevention(case, answer)))
+    answer = with_steps(case, with_prevention(case, answer))
+    return _with_released_name(case, with_upcoming_start(case, answer))
 
 
 def _with_released_name(case: Case, answer: Answer) -> Answer:

@@ -465,8 +465,8 @@ class Answer(ShownAsText):
     autoscaler: Autoscaling | None = None
     stopped_early: bool = False
     steps: tuple[OpenStep, ...] = ()
-    yet_to_bind: int = field(default=0, eq=False, repr=False)
-    """How many of the ``bound`` pods get their nodes only when the engine next runs."""
+    _upcoming: tuple[str, str] | None = field(default=None, alias="_upcoming", kw_only=True, eq=False, repr=False)
+    """The state and the summary that ``text`` shows instead, if the engine has yet to bind some of ``bound``."""
 
     def titled(self, text: str) -> str:
         """The text with generated groups named after their workloads, and with Volcano's Job as ``vcjob``."""
@@ -483,9 +483,8 @@ class Answer(ShownAsText):
 
         Details are shortened to fit one screen; caveats are not.
         """
-        head, summary = f"{self.job} {self._state_text()}", self.summary
-        if self.yet_to_bind:
-            summary = summary.replace("Nothing waits: it is on", "It will be on").replace("It is on", "It will be on")
+        state, summary = self._upcoming or (self._state_text(), self.summary)
+        head = f"{self.job} {state}"
         lines = [f"{head}: {self.cause}" if self.cause else head]
         lines += [f"  {line}" for line in (summary, self._scaling_line(), *self.details, self.preemption) if line]
         lines += [f"  {line}" for line in self._step_lines()]
@@ -507,10 +506,6 @@ class Answer(ShownAsText):
         return "\n".join((*diagnosis, *remedies))
 
     def _state_text(self) -> str:
-        if self.yet_to_bind:
-            now = self.bound - self.yet_to_bind
-            start = "start more pods" if now else "start" if self.state == "running" else "partly start"
-            return f"will {start} in the next cycle ({now}/{self.pods} pods bound now, {self.bound} then)"
         has_failed = self.state == "finished" and self.happened is not None and self.happened.outcome == "failed"
         return f"{'has failed' if has_failed else f'is {self.state}'} ({self.bound}/{self.pods} pods bound)"
 

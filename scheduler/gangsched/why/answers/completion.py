@@ -52,7 +52,6 @@ def completed(case: Case, answer: Answer) -> Answer:
         not_modelled=(*_not_modelled(case), *(unread_usage(given, goal) if observed else ())),
         forecast=_forecast(case, answer) if case.is_named else None,
         titles=given.titles,
-        yet_to_bind=0 if observed else max(bound - sum(map(given.jobs.is_bound, case.pods)), 0),
     )
     return evolve(whole, beside_the_point=given.caveats.beside_the_point(whole))
 

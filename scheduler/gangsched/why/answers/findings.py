@@ -51,11 +51,18 @@ def nothing_waits(cluster: Cluster, name: str, pods: list[Pod], details: Iterabl
     elif broken := lost_minimum(cluster, cluster.jobs.of_pod(pods[0])):
         return Answer(name, PARTLY_RUNNING, bound, len(pods), "quorum", f"{broken}.", tuple(details))
     else:
-        nodes = sorted({cluster.view.node_of(pod) for pod in pods} - {""})
-        summary = f"Nothing waits: it is on {listed(nodes)}."
-        if short := short_children(cluster, cluster.jobs.of_pod(pods[0]), pods):
-            others = f", and {counted(len(short) - 1, 'more child group')} too" if len(short) > 1 else ""
-            summary = f"No pod waits for a node, but {short[0]}{others}. It is on {listed(nodes)}."
+        summary = placement(cluster, pods)
         if lingering := lingering_container(cluster, pods):
             details = (f"{capitalized(lingering)}.", *details)
     return Answer(name, "running" if bound else "finished", bound, len(pods), summary=summary, details=tuple(details))
+
+
+def placement(cluster: Cluster, pods: list[Pod], *, is_upcoming: bool = False) -> str:
+    """Return the summary for pods that all have nodes in ``cluster``."""
+    nodes = listed(sorted({cluster.view.node_of(pod) for pod in pods} - {""}))
+    if short := short_children(cluster, cluster.jobs.of_pod(pods[0]), pods):
+        others = f", and {counted(len(short) - 1, 'more child group')} too" if len(short) > 1 else ""
+        if is_upcoming:
+            return f"It will be on {nodes}, but {short[0]}{others}."
+        return f"No pod waits for a node, but {short[0]}{others}. It is on {nodes}."
+    return f"It will be on {nodes}." if is_upcoming else f"Nothing waits: it is on {nodes}."

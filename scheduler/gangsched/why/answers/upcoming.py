@@ -1,0 +1,39 @@
+"""Words an answer in the future tense, if the user's engine has yet to bind pods that the answer counts as bound."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from gangsched.documents.columns import duration
+from gangsched.why.answers.case import Case
+from gangsched.why.answers.findings import placement
+from gangsched.why.evidence.victims import victims_of
+from gangsched.why.model import Answer
+from gangsched_framework.objects import Pod
+
+
+def with_upcoming_start(case: Case, answer: Answer) -> Answer:
+    """Return the answer with a text that says when its pods will start. Its other fields stay."""
+    if answer.observed or not case.pods:
+        return answer
+    bound = sum(map(case.given.jobs.is_bound, case.pods))
+    if answer.bound <= bound:
+        return answer
+    after_run, summary = case.after_run, answer.summary
+    pods = [after_run.pods[pod.key] for pod in case.pods if pod.key in after_run.pods]
+    if pods and answer.cause is None and summary == placement(after_run, pods):
+        summary = placement(after_run, pods, is_upcoming=True)
+    start = "start more pods" if bound else "start" if answer.state == "running" else "partly start"
+    state = f"will {start} {_when(case, pods)} ({bound}/{answer.pods} pods bound now, {answer.bound} then)"
+    return evolve(answer, _upcoming=(state, summary))
+
+
+def _when(case: Case, pods: list[Pod]) -> str:
+    """Say which cycle binds the pods. It is not their next one if they need victims or new nodes first."""
+    given, core = case.given, case.given.engine.core
+    start = max((pod.status.start_time or 0 for pod in pods), default=0)
+    preempts = victims_of(case.after_run, case.jobs, pods) != victims_of(given, case.jobs, pods)
+    needs_node = any(pod.node_name and pod.node_name not in given.view.nodes for pod in pods)
+    if preempts or needs_node or start > max(core.now, core.next_due() or 0):
+        return "in a later cycle"
+    return f"in the next cycle, {duration(start - core.now)} from now" if start > core.now else "in the next cycle"
