@@ -5,6 +5,8 @@ from datetime import timedelta
 import pytest
 
 from gangsched import Engine
+from gangsched.host.user_controllers.contract import Controller
+from gangsched_framework.errors import PluginError
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 
 
@@ -58,3 +60,37 @@ def test_an_edit_of_a_built_object_reaches_no_later_one(make):
     for edited in (builder.obj(), first):
         edited.labels["x"] = edited.annotations["x"] = "y"
     assert not any(each.labels or each.annotations for each in (builder.obj(), make("b").obj(), second))
+
+
+def test_an_evict_function_may_put_the_default_back_and_raise(engine):
+    def fail_once(_):
+        engine.host.evict = engine.host.delete_victim
+        raise ValueError("refused")
+
+    engine.run()
+    engine.host.evict = fail_once
+    engine.apply(make_pod("urgent").priority(9).requests(cpu=8).obj())
+    with pytest.raises(ValueError, match="refused"):
+        engine.run()
+    engine.run()
+    assert list(engine.bindings) == ["default/urgent"]
+
+
+def test_an_engine_goes_on_after_its_controller_has_raised_and_loses_no_change():
+    seen = []
+
+    class Flaky(Controller):
+        name = "Flaky"
+
+        def applied(self, obj):
+            seen.append(obj.name)
+            if obj.name == "n":
+                raise ValueError
+
+        def reconcile(self, client): ...
+
+    engine = Engine(plugins=[Flaky])
+    with pytest.raises(PluginError):
+        engine.apply(make_node("n").capacity(pods=1).obj(), make_pod("p").obj())
+    engine.run()
+    assert (seen[:2], engine.bindings) == (["n", "p"], {"default/p": "n"})

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Protocol, Self
 
 from attrs import evolve
 
-from gangsched.engine.failed_core import give_up, harmless
+from gangsched.engine.failed_core import changing, give_up, harmless
 from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
 from gangsched.engine.kube.evaluate import AtChoice, Evaluation, evaluate
 from gangsched.engine.model.decisions import Decision, RecordEvent
@@ -426,7 +426,8 @@ class Scheduler:
             return self._sessions.rehearse(key)
         context = evolve(self._context, log=StageLog(False, self.clock))
         cycle = CYCLES[entity.__class__](context, entity, self._cycles_begun, self.clock.time)
-        return rehearse(cycle, self.tracer, self._handle, self.algorithm)
+        with changing(self):  # if it is broken off, its pods stay assumed
+            return rehearse(cycle, self.tracer, self._handle, self.algorithm)
 
     def evaluate(self, key: EntityKey) -> Evaluation:
         """Return where kube-scheduler's algorithm would place the waiting pod or group ``key``, without preemption.
@@ -437,11 +438,15 @@ class Scheduler:
         return self._evaluate(self.queue.rehearsed(key))
 
     def _evaluate(self, entity: PoppedEntity | None, at_choice: AtChoice | None = None) -> Evaluation:
-        self._handle.rehearsal = True
+        handle = self._handle
         try:
+            handle.rehearsal = True
             return evaluate(self._context, entity, at_choice)
+        except BaseException as problem:
+            give_up(self, problem)
+            raise
         finally:
-            self._handle.rehearsal = False
+            handle.rehearsal = False
 
     def queue_state(self) -> QueueState:
         """Return every waiting pod and group, and the queue that holds it."""

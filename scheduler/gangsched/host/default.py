@@ -185,10 +185,11 @@ class Host:
 
     def _call_evict(self, eviction: Evict) -> None:
         """Call ``evict``. Only an exception of a user's function leaves an engine usable."""
+        evict = self.evict  # it may put the default back before it raises
         try:
-            self.evict(eviction)
+            evict(eviction)
         except BaseException as problem:
-            if self.evict not in self._own_evicts:
+            if evict not in self._own_evicts:
                 harmless(self.core, problem)
             raise
 

@@ -255,3 +255,15 @@ def test_what_breaks_off_a_cycle_of_a_host_ends_the_core(monkeypatch: pytest.Mon
         cycle.submit()
     with pytest.raises(GangschedError, match=r"this engine failed earlier \(RuntimeError: a bug\); create a new one"):
         core.pop()
+
+
+@pytest.mark.parametrize("dry_run", [Scheduler.rehearse, Scheduler.evaluate])
+def test_a_dry_run_that_leaves_its_pods_assumed_ends_the_core(monkeypatch, core, dry_run):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(type(core.snapshot), "rollback", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        dry_run(core, POD.entity_key)
+    with pytest.raises(GangschedError, match="failed earlier"):
+        core.step()

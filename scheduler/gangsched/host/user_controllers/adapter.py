@@ -11,7 +11,7 @@ from typing import Any
 
 from gangsched.config.plugin_arguments import controller_name
 from gangsched.documents.errors import closest, is_near_miss, printable
-from gangsched.engine.failed_core import harmless
+from gangsched.engine.failed_core import changing, harmless, has_failed
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
@@ -94,13 +94,20 @@ class UserController(Gate):
         timer_fires = (timer := self.next_due()) is not None and timer <= self._core.now
         if not (self._changes or self._is_due or timer_fires):
             return
-        changes, self._changes, self._is_due = self._changes, [], False
+        changes, self._changes, self._is_due = iter(self._changes), [], False
         if timer_fires:
             del self._timers[self.name]
-        for method, obj in changes:
-            self._call(method, obj)
-        with self._client.opened():
-            self._call("reconcile", self._client)
+        try:
+            for method, obj in changes:
+                self._call(method, obj)
+            with self._client.opened():
+                self._call("reconcile", self._client)
+        except PluginError as error:
+            if not has_failed(self._core):  # no request is half done, and the engine's next call repeats the round
+                self._changes[:0] = changes
+                self._api.admission.wake(self._key)
+                harmless(self._core, error)
+            raise
         if timer_fires and (self._changes or self._api.lifecycle.clock.next_due() is None):
             self._timers_alone += 1
         self._api.admission.wake(self._key)
@@ -108,7 +115,8 @@ class UserController(Gate):
     def evict(self, pods: Iterable[Pod]) -> None:
         current = (self._core.pod(key) for key in dict.fromkeys(pod.key for pod in pods))
         if running := [pod for pod in current if pod is not None and pod.node_name and not pod.deleting]:
-            self._api.evict(running, self._key)
+            with changing(self._core):
+                self._api.evict(running, self._key)
             self._api.reconcile_again()
 
     def manages(self, pod: Pod) -> bool:
@@ -211,12 +219,12 @@ class _Client:
 
     def evict(self, *pods: Pod | Iterable[Pod]) -> None:
         self._require_open("evict")
-        self._controller.evict(tuple(leaves(pods)))
+        self._controller.evict(_pods_in("evict", pods))
 
     def retry(self, *pods: Pod | Iterable[Pod]) -> None:
         self._require_open("retry")
         core = self._api.jobs.core
-        current = (core.pod(pod.key) for pod in leaves(pods))
+        current = (core.pod(pod.key) for pod in _pods_in("retry", pods))
         core.activate([pod for pod in current if pod is not None and not pod.node_name])
 
     def requeue_after(self, seconds: int | str | timedelta) -> None:
@@ -225,6 +233,12 @@ class _Client:
         if not delay:
             raise GangschedError("requeue_after: found 0, but expected a time above 0")
         self._controller.set_timer(self.now + delay)
+
+
+def _pods_in(call: str, given: tuple[Pod | Iterable[Pod], ...]) -> list[Pod]:
+    if len(given) == 1 and given[0] is None:
+        raise GangschedError(f"{call}: found a NoneType, but expected pods")
+    return list(leaves(given))
 
 
 def start_controllers(plugins: Sequence[Any], api: ApiServer, cluster: ClusterView) -> dict[str, UserController]:
