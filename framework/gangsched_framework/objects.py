@@ -14,7 +14,9 @@ from attrs import Factory, evolve, field, frozen
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.volumes import VolumeObject
 from gangsched_framework.custom_objects import CustomObject
+from gangsched_framework.durations import time_argument
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey, key_of_pod
+from gangsched_framework.errors import is_timedelta
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology, SubGroupPolicy
 from gangsched_framework.needs import NEEDS, needs_in
 from gangsched_framework.node_edits import LastApplied, NodeEdit
@@ -279,9 +281,15 @@ POOL_NAME = "gangsched.dev/pool"
 """A label of each node that a pool has added. Two pools may have templates with the same labels."""
 
 
+def _pool_time(given: Any) -> int:
+    return time_argument("Pool", given, "nanoseconds") if isinstance(given, str) or is_timedelta(given) else given
+
+
 @frozen(eq=False)
 class Pool:
-    """Nodes that an autoscaler adds for waiting pods, and removes when they are unneeded. Times are in nanoseconds.
+    """Nodes that an autoscaler adds for waiting pods, and removes when they are unneeded.
+
+    Times are in nanoseconds. You may also give them as a ``timedelta``, or as text such as ``"5m"``.
 
     Attributes:
         template: What a new node is like. Its name, if it has one, starts the names of the new nodes. An existing node
@@ -296,8 +304,8 @@ class Pool:
     template: Node
     max: int
     min: int = 0
-    boot: int = 300 * 10**9
-    scale_down_after: int = 600 * 10**9
+    boot: int = field(default=300 * 10**9, converter=_pool_time)
+    scale_down_after: int = field(default=600 * 10**9, converter=_pool_time)
 
 
 @value(eq=False)

@@ -4,14 +4,18 @@ import io
 from datetime import timedelta
 from itertools import chain
 
+import click
 import numpy as np
 import pytest
 
 from gangsched import Engine, GangschedError, ReplayOptions, engine_at, replay_trace
+from gangsched.bench.fixture import benchmark_engine
+from gangsched.cli.live import schedule
 from gangsched.experiments.running.grid import by_name
+from gangsched.host.user_controllers.contract import Controller
 from gangsched.traces.tables.cells import Notation
 from gangsched_framework.durations import DURATION, SECOND, duration_of, parse_duration, parse_go_duration
-from gangsched_framework.objects import Queue
+from gangsched_framework.objects import Pool, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods, make_snapshot
 from tests.grove_manifests import from_server, loaded, owned_by, pod
 from tests.scheduler.cli.command import gangsched
@@ -39,6 +43,8 @@ def test_the_clock_annotations_and_pools_take_every_form(given, minutes):
     )
     annotated = (*engine.cluster.pods.values(), *engine.cluster.groups.values())
     assert [*map(duration_of, annotated), engine.core.world.pools["p"].boot] == [minutes * MINUTE] * 4
+    built = Pool("p", NODE, 1, boot=given, scale_down_after=given)
+    assert built.boot == built.scale_down_after == minutes * MINUTE
 
 
 @pytest.mark.parametrize(("given", "minutes"), [FORMS[0], FORMS[-1], (np.timedelta64(90, "m"), 90)], ids=str)
@@ -50,6 +56,14 @@ def test_options_and_plugin_arguments_take_them_too(given, minutes):
     )
     of_option = engine.config.profiles[0].args["DecayedUsage"]["halfLife"]
     assert engine.now == parse_duration(of_file) == parse_duration(of_option) == minutes * MINUTE
+
+
+def test_a_lease_takes_a_duration_of_whole_seconds():
+    convert = next(option.type for option in schedule.params if option.name == "lease_seconds")
+    assert [repr(convert(given)) for given in (15, "20", "1.5min")] == ["15", "20", "90"]
+    for given in ("3.5", "2h", "nan"):
+        with pytest.raises(click.BadParameter):
+            convert(given)
 
 
 def test_the_limit_of_bench_is_a_duration_too():
@@ -119,6 +133,27 @@ def test_what_is_no_list_of_objects_is_refused():
     for given, words in ((None, "a NoneType"), (io.StringIO("a"), "a StringIO"), (endless, "contain itself")):
         with pytest.raises(GangschedError, match=words):
             Engine().apply(given)
+
+
+def test_a_file_of_only_empty_documents_is_an_empty_list():
+    assert not loaded([None]).cluster.pods
+
+
+def test_the_fixture_refuses_a_lone_none():
+    with pytest.raises(GangschedError, match="gangsched_benchmark: found a NoneType"):
+        benchmark_engine(object(), None)
+
+
+@pytest.mark.parametrize("call", ["apply", "delete", "evict", "retry"])
+def test_a_controllers_client_refuses_a_lone_none(call):
+    class Slips(Controller):
+        name = "Slips"
+
+        def reconcile(self, client):
+            getattr(client, call)(None)
+
+    with pytest.raises(GangschedError, match=f"{call}: found a NoneType"):
+        Engine(plugins=[Slips]).apply(NODE)
 
 
 # --- the call that was meant ------------------------------------------------------------------------------------------

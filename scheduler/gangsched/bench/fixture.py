@@ -63,7 +63,7 @@ def benchmark_engine(
     workload = None if case is None else _workload(case)
     if workload is not None and workload.tiers:
         options.setdefault("config", document_of(workload.tiers, workload.post_filters))
-    given = flat(sources)  # a generator can be read only once
+    given = flat(sources, "gangsched_benchmark")  # a generator can be read only once
     warmup_rounds = 1 if warmup and not benchmark.disabled else 0
     last_timed_round = 1 if benchmark.disabled else warmup_rounds + rounds
     plugins = plugins_by_round(plugin_sources(options.pop("plugins", ())), last_timed_round)

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
-from typing import Any
 
 import click
 from attrs import evolve
@@ -18,27 +16,15 @@ from gangsched.bench.measure import ORACLE_WORK, Figures, measure
 from gangsched.bench.plugin_table import plugin_table
 from gangsched.bench.scheduler_perf.cases import FileCase, find_in_file
 from gangsched.cli.inputs import warn
-from gangsched.cli.options import Words, plugin_option
+from gangsched.cli.options import Seconds, Words, plugin_option
 from gangsched.cli.output import print_document
 from gangsched.documents.columns import columns
 from gangsched.notes import as_warning, print_note
 from gangsched.traces.cluster.nodes import MOST_NODES
-from gangsched_framework.durations import SECOND, parse_duration
 from gangsched_framework.errors import GangschedError, on_one_line
 
 _OUTPUTS = ("table", "json", "dataitems")
 _MORE_ORACLE = 10
-
-
-class _Seconds(click.FloatRange):
-    """A number of seconds, which may also be written as a duration."""
-
-    name = "number of seconds or duration"
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        with suppress(ValueError):
-            value = parse_duration(str(value)) / SECOND
-        return super().convert(value, param, ctx)
 
 
 @click.command()
@@ -75,7 +61,7 @@ class _Seconds(click.FloatRange):
 @click.option(
     "--limit",
     metavar="SECONDS",
-    type=_Seconds(min=0, min_open=True),
+    type=Seconds(min=0, min_open=True),
     default=10.0,
     show_default=True,
     help="Stop a run after this many seconds, or a duration such as 2m, with a warning.",

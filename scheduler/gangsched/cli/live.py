@@ -19,6 +19,7 @@ from gangsched.api import Engine
 from gangsched.cli.grouped_help import SCHEDULING, GroupedHelp
 from gangsched.cli.logs import ServiceLog
 from gangsched.cli.options import (
+    WholeSeconds,
     Words,
     config_option,
     gates_option,
@@ -121,7 +122,7 @@ class _Service(GroupedHelp):
 )
 @click.option(
     "--lease-seconds",
-    type=click.IntRange(3, 3600),
+    type=WholeSeconds(3, 3600),
     default=15,
     show_default=True,
     metavar="N",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, TypeVar
 
 import click
@@ -10,6 +11,7 @@ import click
 from gangsched.config.group_scheduling import CHOICE_NAMES
 from gangsched.config.policies import POLICIES, RETRIES
 from gangsched.documents.errors import closest
+from gangsched_framework.durations import SECOND, parse_duration
 
 
 class Words(click.Choice[str]):
@@ -18,6 +20,27 @@ class Words(click.Choice[str]):
     def get_invalid_choice_message(self, value: Any, ctx: click.Context | None) -> str:
         hint = f'; did you mean "{near}"?' if (near := closest(str(value), self.choices)) else ""
         return super().get_invalid_choice_message(value, ctx).rstrip(".") + hint
+
+
+class Seconds(click.FloatRange):
+    """A number of seconds, which may also be written as a duration."""
+
+    name = "number of seconds or duration"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        with suppress(ValueError):
+            value = parse_duration(str(value)) / SECOND
+        return super().convert(value, param, ctx)
+
+
+class WholeSeconds(Seconds):
+    """``Seconds`` for a field that holds an integer."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        seconds = super().convert(value, param, ctx)
+        if not seconds.is_integer():
+            self.fail(f"{value} is not a whole number of seconds.", param, ctx)
+        return int(seconds)
 
 
 class Assignments(click.Option):

@@ -613,7 +613,7 @@ class ApiServer:
                 broken_off(self._core, problem)
                 raise
             return
-        self._read_and_change(lambda given: self.carry_out(self.targets.deletion_of(given)), flat(sources))
+        self._read_and_change(lambda given: self.carry_out(self.targets.deletion_of(given)), flat(sources, "delete"))
 
     def carry_out(self, deletion: Deletion) -> None:
         objects, keys = deletion.objects, deletion.workloads

@@ -78,7 +78,7 @@ def timed_changes(*given: At) -> dict[str, tuple[Any, ...]]:
         for when, change in value.items() if isinstance(value, Mapping) else map(_time_and_file, flat([value or ()])):
             time = nanoseconds(when, "--at")
             texts.setdefault(time, when if isinstance(when, str) else go_duration(time))
-            changes.setdefault(time, []).extend(flat([change]))
+            changes.setdefault(time, []).extend(flat([change], f"at {texts[time]}"))
     return {texts[time]: tuple(changes[time]) for time in sorted(changes)}
 
 

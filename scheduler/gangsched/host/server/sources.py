@@ -68,8 +68,7 @@ def read_sources(
             refuse_group(call, obj, GROUPS)
         return sources
     if not form:
-        allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
-        raise GangschedError(f"{call}: found a {type(sources[0]).__name__}, but expected {allowed}")
+        raise _not_a_source(call, sources[0])
     if form == "dict":
         sources = list(map(_manifest_in, sources))
     if form == "dict" and len(sources) == 1 and _is_read_alone(decoder, sources[0]):
@@ -91,6 +90,11 @@ def read_sources(
     dicts = [] if paths else [_Dicts("", "", False, list(map(plain_document, sources)))]
     queues = core.world.queues
     return read_files(paths, first=dicts, decoder=decoder, now=now, known_nodes=nodes, known_queues=queues).objects
+
+
+def _not_a_source(call: str, given: object) -> GangschedError:
+    allowed = "file names, manifests as dicts, and framework objects (of a builder: its .obj())"
+    return GangschedError(f"{call}: found a {type(given).__name__}, but expected {allowed}")
 
 
 def _is_read_alone(decoder: Decoder, manifest: Mapping[str, Any]) -> bool:
@@ -146,14 +150,16 @@ def form_of(source: object) -> str:
     return "file" if isinstance(source, str | os.PathLike) else "dict" if isinstance(source, Mapping) else ""
 
 
-def flat(sources: Iterable[Any]) -> list[Source]:
+def flat(sources: Iterable[Any], call: str = "apply") -> list[Source]:
     """Return the sources in one list, with each of the ``kubernetes`` client's objects as its manifest.
 
-    None is skipped among other sources or in a list. Alone it is more likely a slip, so it stays, and its reader
-    refuses it.
+    None is skipped among other sources or in a list. Alone it is more likely a slip, so it raises a GangschedError that
+    names ``call``.
     """
     given = list(sources)
-    return given if len(given) == 1 and given[0] is None else list(map(_as_source, leaves(given)))
+    if len(given) == 1 and given[0] is None:
+        raise _not_a_source(call, None)
+    return list(map(_as_source, leaves(given)))
 
 
 def _as_source(given: Any) -> Any:

@@ -60,7 +60,7 @@ class Targets:
         """
         deletion = Deletion()
         with self._decoder.reverting():
-            for source in flat(sources):
+            for source in flat(sources, "delete"):
                 if isinstance(source, ClusterObject):
                     deletion.objects += read_sources(self._decoder, self._core, "delete", [source])
                 elif isinstance(source, str) and source != "-" and not os.path.exists(source):
