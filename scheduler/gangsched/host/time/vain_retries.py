@@ -68,7 +68,9 @@ class VainRetries:
         if self._has_warned or not self._engine.core._runs_skippable_retries:
             return
         before = self.count
-        self.count += sum(each.attempt > 1 and each.entity != SESSION and not each.changed for each in reports)
+        for each in reports:
+            if each.attempt > 1 and each.entity != SESSION:
+                self.count += not each.changed if each.root is None else each.root.rejected  # a tree has many decisions
         if before < MANY_RETRIES <= self.count:
             self._warn(stacklevel + 2)
 
