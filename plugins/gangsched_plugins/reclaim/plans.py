@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from itertools import chain, combinations, islice, product
 
 from gangsched_framework.backfill import missing_pods
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo
-from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.job_rules import has_minimum
+from gangsched_framework.objects import EntityKey, Group, Pod
 
 Plan = tuple[Pod, ...]
 
@@ -41,6 +43,17 @@ class Plans:
         for plan in (turn, *islice(others, _MOST_PLANS)):
             plans.setdefault(tuple((pod.spec, has_topology and pod.group_key) for pod in plan), plan)
         return list(plans.values())
+
+    def without_partial_children(self, plan: Plan) -> Plan:
+        """Return the plan without the pods of each child that it leaves below its minimum, and so cannot start."""
+        forest, planned = self._handle.forest, Counter(pod.group_key for pod in plan)
+
+        def count(leaf: Group) -> int:
+            return forest.scheduled_count(leaf.key) + planned[leaf.key]
+
+        partial = (each for each in self._tree.walk()[1:] if not has_minimum(each.group, forest.child_groups, count))
+        left_out = {leaf.key for child in partial for leaf in child.leaves()}
+        return tuple(pod for pod in plan if pod.group_key not in left_out)
 
     def _to_minimum(self, group: PodGroupInfo) -> list[Plan]:
         """The plans that give a group its minimum."""

@@ -51,6 +51,16 @@ def test_the_other_waiting_jobs_of_the_queue_get_their_part(other, expected, pol
     assert (held["x"], held["y"]) == expected
 
 
+def test_a_tree_leaves_a_rival_the_optional_pods_that_half_a_child_would_take():
+    """The tree's part is three pods. Room for the third would start a whole replica, and ``y`` would break a job."""
+    rigid = [each for n in range(3) for each in gang(f"rigid{n}", "a", 1, 1, gpu=2)]
+    cluster = [node("n0", 14), queue("a"), queue("b")]
+    engine, _ = reclaim([*cluster, *gang("elastic", "a", 4, 1, gpu=2), *rigid], policy="drf")
+    engine.apply(replicas("x", "b", 4), gang("y", "b", 4, 4))
+    assert victims(engine.run()) == {"elastic": 3}
+    assert (by_job(engine.bindings)["x"], by_job(engine.bindings)["y"]) == (2, 4)
+
+
 def test_a_rival_that_cannot_use_its_part_costs_only_one_more_grace_period():
     engine, _ = reclaim([*CLUSTER, *owned(gang("old", "a", 32, 1))])
     stop_slowly(engine)
