@@ -418,6 +418,13 @@ def own_kind(**parts):
         "envFrom",
         "runtimeEnvYAML",
         "envParameters",
+        "envvar",
+        "environ",
+        "environments",
+        "extraenv",
+        "dotenv",
+        "EXTRAENVVARS",
+        "envfile",
     ],
 )
 def test_a_field_with_a_word_for_the_environment_is_dropped_at_any_depth(name):
@@ -431,6 +438,10 @@ def test_a_field_with_a_word_for_the_environment_is_dropped_at_any_depth(name):
 def test_what_only_resembles_an_environment_stays():
     spec = {
         "envoy": "on",
+        "envoyconfig": "small",
+        "envelope": "wide",
+        "denver": "west",
+        "openvino": "on",
         "inventory": "large",
         "numEnvs": 8,
         "labels": {"env": "prod"},

@@ -123,7 +123,10 @@ COMMANDS = {
 }
 _WORD = re.compile("[A-Z]+s?(?![a-z])|[A-Z]?[a-z]+")
 """A word of a field's name, in camelCase, snake_case, kebab-case or capitals."""
-_ENVIRONMENT = frozenset({"env", "envs", "environment", "envvars"})
+_ENVIRONMENT = re.compile(
+    r".*(env|environ|environment)s?(var|variable|file|from|list|map|value|override|config|secret|param|parameter)?s?"
+)
+"""A word for environment variables. In lower case it may be a compound, such as ``dotenv`` or ``envfile``."""
 _SPARK_SIZE = re.compile(
     r"\.(cores|memory\w*|instances|\w+Executors|enabled|amount|vendor|size)$|\.(selector|scheduler)\."
 )
@@ -163,7 +166,7 @@ def holds_environment(name: str, value: Any) -> bool:
 
 
 def _names_environment(name: str) -> bool:
-    return any(word.lower() in _ENVIRONMENT for word in _WORD.findall(name)) and not LABELS.search(name)
+    return any(_ENVIRONMENT.fullmatch(word.lower()) for word in _WORD.findall(name)) and not LABELS.search(name)
 
 
 def _only_roles(value: Any) -> Any:
