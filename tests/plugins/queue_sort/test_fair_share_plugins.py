@@ -700,3 +700,16 @@ def test_queue_drf_divides_a_tenants_share_by_its_weight() -> None:
     engine = engine_with(["QueueDRF"], [node("n", 8), queue("a", 3), queue("b", 1), *waiting])
     engine.run()
     assert bound(engine) == {"a": 6, "b": 2}
+
+
+@pytest.mark.parametrize(("more_cpus", "first"), [(0, "memory-1"), (90, "cpu-1")])
+def test_drf_sorts_the_waiting_jobs_again_when_the_cluster_grows(more_cpus: int, first: str) -> None:
+    """One job holds 40 % of the CPUs, and the other 30 % of the memory. The new node makes that 4 % and 15 %."""
+    held = [pod("cpu-0", cpu="4", group="cpu"), pod("memory-0", group="memory", memory="30Gi")]
+    waiting = [pod("cpu-1", group="cpu"), pod("memory-1", group="memory"), pod("alone", "q")]
+    groups = [gang("cpu", 1, "q"), gang("memory", 1, "q")]
+    engine = engine_with(["DRF"], [node("n", 10), queue("q"), *groups, *(p.bound_to("n") for p in held), *waiting])
+    assert list(engine.step().pods) == ["default/alone"]
+    if more_cpus:
+        engine.apply(node("new", more_cpus))
+    assert list(engine.step().pods) == [f"default/{first}"]

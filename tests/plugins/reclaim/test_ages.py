@@ -139,6 +139,13 @@ def test_a_gang_that_fell_below_its_minimum_is_young_again():
     assert evictions(engine, 10 * HOUR, new(), arrival=9 * HOUR + 60) == [(9 * HOUR + 600, "old")]
 
 
+def test_a_terminating_pod_does_not_keep_its_gang_old():
+    engine = at(start(SPARE | MINIMUM, unbreakable(), gang("old", "a", 3, 3)), 9 * HOUR)
+    engine.core.update(evolve(engine.core.pod("default/old-0"), deletion_timestamp=engine.now))
+    at(engine, 9 * HOUR, member("old-3"))
+    assert evictions(engine, 10 * HOUR, new(3), arrival=9 * HOUR + 60) == [(9 * HOUR + 600, "old")]
+
+
 def test_a_tree_is_as_old_as_the_last_child_that_its_minimum_needs():
     engine = start(MINIMUM, unbreakable(), composite("old", "a", 2), running(gang("old-x", "a", 2, 2), "n00", "n00"))
     at(engine, 100, gang("old-y", "a", 1, 1))

@@ -93,6 +93,14 @@ def test_the_real_objects_take_the_place_of_an_unused_volume(later):
     assert (engine.bindings, warned(engine, "assumed to be provided")) == ({}, False)
 
 
+def test_a_volume_that_a_bound_pod_uses_stays_when_a_real_node_comes():
+    engine = ran(*SHAPE, USER)
+    engine.apply(*nodes(1))
+    engine.apply(pod("q", 8, **MOUNT))
+    engine.run()
+    assert set(engine.bindings) == {"default/p", "default/q"}
+
+
 def test_whatif_assumes_it_too(tmp_path):
     file = saved(tmp_path, SET)
     result = gangsched_json("whatif", "--nodes", "5x8gpu", "--fit", file)
