@@ -22,6 +22,7 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import OF_DUMPED, Facts, has_server_uid
 from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions, Identity, identity_of
 from gangsched.manifests.reading.own_annotations import WANTED_QUEUE
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.objects import ClusterObject, Group, Pod, Queue
 
 
@@ -87,11 +88,11 @@ def planning(core: Scheduler, decoder: Decoder, workloads: Workloads, *, resubmi
             plan.warnings += islice(workloads.clashes(new, plan), 1)
         batch.entries = _without_superseded(batch.entries, read)
         _put_wanted_queues_first(batch)
-        _plan_updates(core, batch)
+        _plan_updates(core, context.kinds, batch)
     plan.warnings += _also_dumped(batch.entries, read)
 
 
-def _plan_updates(core: Scheduler, batch: Batch) -> None:
+def _plan_updates(core: Scheduler, kinds: WorkloadKinds, batch: Batch) -> None:
     """Work out what each known object becomes that its server reports again.
 
     Raises InputError if the API server would refuse one of the updates.
@@ -105,9 +106,9 @@ def _plan_updates(core: Scheduler, batch: Batch) -> None:
             if known is not None:
                 with read.locating([obj]):
                     if batch.is_reported(obj):
-                        new = as_reported(core, known, obj)
+                        new = as_reported(core, kinds, known, obj)
                         entries[index] = new, True
-                        if displaces(known, obj):
+                        if displaces(kinds, known, obj):
                             plan.deleted.append(known)
                     elif _is_rebuilt(known, obj):
                         entries[index] = obj, True

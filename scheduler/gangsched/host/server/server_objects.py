@@ -13,8 +13,8 @@ from attrs import evolve
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.server.updates import merged
 from gangsched.manifests.reading.expansion import Identity
-from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM
 from gangsched.manifests.reading.unchecked import dig, text_at
+from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.claims.devices import ResourceClaim
 from gangsched_framework.claims.volumes import PersistentVolume
 from gangsched_framework.objects import ClusterObject, Group, Pod
@@ -40,7 +40,7 @@ def is_another(known: ClusterObject, new: ClusterObject) -> bool:
     return uid_on_server(new) not in ("", getattr(known, "uid", ""))
 
 
-def displaces(known: ClusterObject, new: ClusterObject) -> bool:
+def displaces(kinds: WorkloadKinds, known: ClusterObject, new: ClusterObject) -> bool:
     """Whether the known pod must be deleted first.
 
     That is so if it is another pod, if this engine has bound it to another node, or if only one of the two was read
@@ -48,17 +48,17 @@ def displaces(known: ClusterObject, new: ClusterObject) -> bool:
     """
     if not (isinstance(known, Pod) and isinstance(new, Pod)) or new.terminal:
         return False
-    if (CLIQUE_MINIMUM in known.annotations) != (CLIQUE_MINIMUM in new.annotations):
+    if kinds.is_grouped_by_reader(known) != kinds.is_grouped_by_reader(new):
         return True
     return is_another(known, new) or bool(known.node_name and new.node_name not in ("", known.node_name))
 
 
-def as_reported(core: Scheduler, known: ClusterObject, new: ClusterObject) -> ClusterObject:
+def as_reported(core: Scheduler, kinds: WorkloadKinds, known: ClusterObject, new: ClusterObject) -> ClusterObject:
     """Return what the known object becomes when its server reports ``new``. Raises InputError, as ``merged`` does."""
-    if is_another(known, new) or displaces(known, new):
+    if is_another(known, new) or displaces(kinds, known, new):
         return new
     if isinstance(known, Pod) and isinstance(new, Pod):
-        return _reported_pod(known, new, core.now)
+        return _reported_pod(kinds, known, new, core.now)
     if isinstance(known, ResourceClaim) and isinstance(new, ResourceClaim):
         # The server does not know of a device that this engine has given to a pod.
         users = (pod for pod in core.world.pods.values() if pod.node_name and pod.uid in known.reserved_for)
@@ -72,8 +72,8 @@ def as_reported(core: Scheduler, known: ClusterObject, new: ClusterObject) -> Cl
     return updated
 
 
-def _reported_pod(known: Pod, new: Pod, now: int) -> Pod:
-    if CLIQUE_MINIMUM in known.annotations:
+def _reported_pod(kinds: WorkloadKinds, known: Pod, new: Pod, now: int) -> Pod:
+    if kinds.is_grouped_by_reader(known):
         # This engine may have lifted a gate that the server still shows. The reader gives an ended pod no group.
         gates = tuple(gate for gate in new.scheduling_gates if gate in known.scheduling_gates)
         new = evolve(new, scheduling_gates=gates, group_name=known.group_name if new.terminal else new.group_name)

@@ -39,6 +39,7 @@ class WorkloadKinds:
         self.of_users = [each for each in self if each.is_users]
         self.regrouping = {each.child_kind: each for each in self if each.regroups_dump}
         """The kinds that give their dumped pods groups, by the kind of those pods' owner."""
+        self._member_annotations = {each.member_annotation for each in self if each.member_annotation}
         self._by_role_label = {each.role_label: each for each in self if each.role_label and not each.is_users}
 
     def __iter__(self) -> Iterator[WorkloadKind]:
@@ -73,6 +74,10 @@ class WorkloadKinds:
         """Whether this kind of owner deletes its pods when the work is done. An unknown one is judged by its name."""
         known = self._by_name.get(kind)
         return "Job" in kind if known is None else not known.is_service
+
+    def is_grouped_by_reader(self, pod: Pod) -> bool:
+        """Whether the reader has given the pod a group from its workload, which the pod's server does not show."""
+        return not self._member_annotations.isdisjoint(pod.annotations)
 
     def with_role_of(self, pod: Pod) -> WorkloadKind:
         """The kind whose ``role_label`` the pod has. It need not be its workload's, which may wrap another."""

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM
 from gangsched.manifests.reading.unchecked import dig, items_at
 from gangsched.manifests.workloads.counts import values_of
 from gangsched.manifests.workloads.editing import Manifest
@@ -38,6 +39,7 @@ _IMMUTABLE = {"minAvailable", "schedulerName", "topologyConstraint", "clusterTop
 class _OnGrove(WorkloadKind):
     is_service = True
     role_label = CLIQUE
+    member_annotation = CLIQUE_MINIMUM
     new_template = "rolls out"
     referenced_kinds = (BINDING,)
     read_labels = (KAI_QUEUE, "kai.scheduler/subgroup-name", "kai.scheduler/skip-podgrouper", "pod-group-name")
