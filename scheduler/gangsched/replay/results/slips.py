@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
+from math import inf
+from typing import NamedTuple
 
 from gangsched.documents.columns import counted, listed
 from gangsched.documents.errors import printable
@@ -11,8 +13,18 @@ from gangsched.replay.playing.ledger import PodRecord
 from gangsched.replay.playing.player import ReplayResult
 from gangsched.replay.results.records import Records
 from gangsched.replay.results.unplaced import missing_group
+from gangsched.traces.events import TraceHeader
 from gangsched.traces.history.owners import is_service
 from gangsched_framework.durations import DURATION
+
+
+class _Stay(NamedTuple):
+    """A pod that was never ``bound``, or that runs without a duration when a replay has no work left."""
+
+    pod: str
+    job: Hashable
+    bound: int | None
+    gone: int | None
 
 
 def slips(result: ReplayResult) -> Iterator[str]:
@@ -22,7 +34,8 @@ def slips(result: ReplayResult) -> Iterator[str]:
     waiting = [record for record in result.ledger.all_pods() if record.bound is None and not record.unneeded]
     yield from _missing_groups(result, waiting)
     if waiting and not result.work_left:
-        yield from _endless_pods(result, waiting)
+        stays = [_stay(result, record) for record in (*waiting, *_running_without_duration(result))]
+        yield from _endless_pods(stays, result.header)
 
 
 def slips_of_jobs(records: Records) -> Iterator[str]:
@@ -31,8 +44,8 @@ def slips_of_jobs(records: Records) -> Iterator[str]:
         return
     running = [job for job in records.jobs if job.placed is not None and job.finished is None]
     if running and all(job.duration is None for job in running):
-        first = next(run.pod for run in records.pods.runs() if run.job is running[0])
-        yield _endless_warning(sum(job.pods for job in running), first, is_table=True)
+        stays = [_Stay(run.pod, run.job, run.bound, run.deleted) for run in records.pods.runs() if run.finished is None]
+        yield from _endless_pods(stays, records.header)
 
 
 def _missing_groups(result: ReplayResult, waiting: Sequence[PodRecord]) -> Iterator[str]:
@@ -42,26 +55,31 @@ def _missing_groups(result: ReplayResult, waiting: Sequence[PodRecord]) -> Itera
         yield f"{pods} is missing; add {listed(dict.fromkeys(missing))} to the trace, or correct the name"
 
 
-def _endless_pods(result: ReplayResult, waiting: Sequence[PodRecord]) -> Iterator[str]:
-    """Warn of the pods without a duration that have held their nodes while a pod of another job was ``waiting``.
+def _stay(result: ReplayResult, record: PodRecord) -> _Stay:
+    job = (record.gang and result.ledger.job_of(record.gang)) or record
+    return _Stay(record.pod.key, job, record.bound, record.gone)
 
-    A DaemonSet's pod is meant to run for ever, and so is a recorded service.
-    """
-    ledger, progress = result.ledger, result.evictions.engine.api_server.progress
-    last_wait = max(result.end if record.gone is None else record.gone for record in waiting)
-    endless = [
+
+def _running_without_duration(result: ReplayResult) -> Iterator[PodRecord]:
+    """Yield the running pods that lack a duration. A DaemonSet's pod needs none, and nor does a recorded service."""
+    progress = result.evictions.engine.api_server.progress
+    return (
         record
-        for record in ledger.pods.values()
-        if record.running and (record.bound or 0) <= last_wait and progress.work_of(record.pod.key) is None
+        for record in result.ledger.pods.values()
+        if record.running and progress.work_of(record.pod.key) is None
         if not (belongs_to_node(record.pod) or (result.header.recorded and is_service(record.pod)))
-    ]
-    jobs = {(record.gang and ledger.job_of(record.gang)) or record for record in (*endless, *waiting)}
+    )
+
+
+def _endless_pods(stays: Sequence[_Stay], header: TraceHeader) -> Iterator[str]:
+    """Warn of the pods without a duration that have held their nodes while a pod of another job was waiting."""
+    waiting = [each for each in stays if each.bound is None]
+    last_wait = max((inf if each.gone is None else each.gone for each in waiting), default=-inf)
+    endless = [each for each in stays if each.bound is not None and each.bound <= last_wait]
+    jobs = {each.job for each in (*endless, *waiting)}
     if endless and len(jobs) > 1:  # the spare pods of a single job would not run after its end either
-        is_table = result.header.format != "native" and not result.header.recorded
-        yield _endless_warning(len(endless), endless[0].pod.key, is_table=is_table)
-
-
-def _endless_warning(count: int, first: str, *, is_table: bool) -> str:
-    pods = counted(count, "[pod has|pods have] no duration and [runs|run] for ever")
-    fix = "its job a duration" if is_table else f"it the annotation {DURATION}"
-    return f"{pods}, while others were never placed; the first is {printable(first)}. If it should end, give {fix}"
+        pods = counted(len(endless), "[pod has|pods have] no duration and [runs|run] for ever")
+        is_table = header.format != "native" and not header.recorded
+        fix = "its job a duration" if is_table else f"it the annotation {DURATION}"
+        first = printable(endless[0].pod)
+        yield f"{pods}, while others were never placed; the first is {first}. If it should end, give {fix}"
