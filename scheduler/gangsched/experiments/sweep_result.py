@@ -56,6 +56,7 @@ _OTHER_COLUMNS = {
 }
 _MOST_ROWS_OF_COMMENT = 25
 _MOST_PRICES = 10
+_TABLE_WIDTH = 120
 _NOT_METRICS = (*AXES, "seed", "error", "decisions_hash")
 
 
@@ -217,16 +218,17 @@ class Sweep(ShownAsText):
         whether the goals are met. Without goals, each row has the mean metrics, and a second table compares the
         combinations, as ``effects`` does.
 
-        Columns that do not fit in ``width`` characters continue in another block below.
+        Columns that do not fit in ``width`` characters, by default 120, continue in another block below.
         """
+        room = width or _TABLE_WIDTH
         if self._choice.goals:
             cells, names = cheapest_text.table(self._choice), len(cheapest_text.Names(self._choice.candidates).header())
-            parts = [blocks(cells, width, right=range(names, len(cells[0]) - 1), keys=names)]
+            parts = [blocks(cells, room, right=range(names, len(cells[0]) - 1), keys=names)]
             parts += [wrapped(on_one_line(line), width or 100) for line in self.verdict]
             return "\n\n".join(filter(None, [*parts, not_judged_text(self.not_judged, width)]))
         means, effects, names = self._means(), self._effects(), len(self._axes)
-        parts = [blocks(means, width, right=range(names, len(means[0])), keys=names)]
-        parts += [with_text(effects, width) if effects else "", wrapped("\n".join(self._advice()), width)]
+        parts = [blocks(means, room, right=range(names, len(means[0])), keys=names)]
+        parts += [with_text(effects, room) if effects else "", wrapped("\n".join(self._advice()), width)]
         return "\n\n".join(filter(None, [*parts, not_judged_text(self.not_judged, width)]))
 
     def markdown(self) -> str:

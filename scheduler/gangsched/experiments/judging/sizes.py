@@ -24,6 +24,12 @@ class SizeClass(str):
         size, unit = self.split()
         return f"wait_mean_{size}_{unit.lower().removesuffix('s')}s"
 
+    def covers(self, column: str, value: object) -> bool:
+        """Return whether the jobs that have this value in a column, such as 6 in ``gpus``, belong to the class."""
+        if column not in SIZE_UNITS or not isinstance(value, int | float):
+            return False
+        return self == _named_class(_size_class(math.ceil(value)), column)
+
 
 def without_size(name: str) -> str:
     """Strip the size class from a metric's name: ``wait_mean_5-8_gpus`` becomes ``wait_mean``."""
@@ -77,10 +83,11 @@ def waits_by_size(jobs: Sequence[Row], unit: str) -> list[Row]:
 def size_classes(jobs: Sequence[Row]) -> dict[SizeClass, list[int]]:
     """Return the positions in ``jobs`` of the jobs of each size class, from the smallest class to the largest."""
     unit = size_unit([jobs])
-    return {
-        SizeClass(f"{_size_label(most)} {SIZE_UNITS[unit]}{'s' * (most != 1)}"): positions
-        for most, positions in _positions_by_size(jobs, unit)
-    }
+    return {_named_class(most, unit): positions for most, positions in _positions_by_size(jobs, unit)}
+
+
+def _named_class(most: int, unit: str) -> SizeClass:
+    return SizeClass(f"{_size_label(most)} {SIZE_UNITS[unit]}{'s' * (most != 1)}")
 
 
 def _positions_by_size(jobs: Sequence[Row], unit: str) -> list[tuple[int, list[int]]]:

@@ -104,7 +104,12 @@ class MainTable:
 
     def rows_of_prices(self) -> list[tuple[str, Value]]:
         """Return the metric and the row of each price that only some jobs pay, unless ``values`` shows it."""
-        listed = {(self.outcome.row_metric, value) for value in self.values()}
+        outcome, lead = self.outcome, self.outcome.row_metric
+        listed = {(lead, value) for value in self.values()}
+        for size in outcome.runs[0].sizes:  # under --by gpus, one row may show all jobs of a size class
+            rows = {(lead, value) for value in outcome.values if size.covers(outcome.column, value)}
+            if len(rows) == 1 and rows <= listed:
+                listed.add((lead, size))
         own = ((metric, value) for metric, value in dict.fromkeys(self._priced) if value is not None)
         return [each for each in own if each not in listed]
 

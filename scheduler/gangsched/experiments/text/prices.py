@@ -73,6 +73,8 @@ class Prices:
         verb, loss = ("falls", "better") if of_baseline else ("grows", "worse")
         sizes = {}
         for subject, metric, value in self._unlimited_times():
+            if value is not None and not of_baseline and self._repeats_losing_row(index, value):
+                continue
             pair = outcome.pair(index, value).reversed() if of_baseline else outcome.pair(index, value)
             size = _growth(pair, metric, 0 if of_baseline else self._allowed_rise(index, metric))
             if size and (not outcome.seed_count or outcome.clear_change(index, metric, value) == loss):
@@ -108,6 +110,12 @@ class Prices:
         is_limited = self.outcome.by is not None and self._goal_limits_headline
         if not is_limited and (loss := self.rows.worst_loss(index)):
             yield Price(*loss)
+
+    def _repeats_losing_row(self, index: int, size: SizeClass) -> bool:
+        """Return whether the verdict names the loss of a size class as that of a row, as under ``--by gpus``."""
+        outcome = self.outcome
+        rows = self._losing_row(index) if outcome.column in SIZE_UNITS else ()
+        return any(row.metric == outcome.headline.mean and size.covers(outcome.column, row.value) for row in rows)
 
     @property
     def _goal_limits_headline(self) -> bool:

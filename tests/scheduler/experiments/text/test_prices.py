@@ -159,6 +159,19 @@ def test_large_jobs_starve_in_every_view(options, tmp_path):
         assert STARVES in html.unescape((tmp_path / "r.html").read_text())
 
 
+def test_rows_by_gpus_name_each_loss_once():
+    result = compare(JOBS, "1x8gpu", policies=["fifo", "sjf"], by="gpus", quiet=True)
+    assert "the mean time queued of gpus 8 grows" in result.finding["sentences"][0]
+    assert "5-8 GPUs" not in result.text()
+
+
+def test_another_size_class_that_loses_is_named_but_repeats_no_row():
+    before = run(600, by={2: {"queued_mean": 10}, 8: {"queued_mean": 1000}})
+    after = run(300, large=2000, by={2: {"queued_mean": 5000}, 8: {"queued_mean": 2000}})
+    assert price(before, after, by="gpus") == f"the mean time queued of gpus 2 grows and {OF_LARGE} grows"
+    assert MainTable(outcome=outcome(before, after, by="gpus")).rows_of_prices() == []
+
+
 def test_run_folders_and_cpu_jobs_have_size_classes(tmp_path):
     jobs = [{"submit": job["submit"], "duration": job["duration"], "gpus": 0, "cpu": job["gpus"]} for job in JOBS]
     for policy in ("fifo", "sjf"):
@@ -199,7 +212,10 @@ def test_a_sweep_names_the_prices_also_from_its_cache(tmp_path):
         swept = sweep([jobs], "1x8gpu", policies=["fifo", "sjf"], processes=1, cache=tmp_path / "cache", quiet=True)
         assert (swept.reused, sentence in swept.text().splitlines()) == (reused, True)
     assert swept.document()["verdict"] == [sentence]
-    header, of_fifo, of_sjf = lines_of(swept.text())[:3]
+    means, of_prices, *_ = swept.text().split("\n\n")
+    assert max(map(len, f"{means}\n{of_prices}".splitlines())) <= 120
+    assert "jobs with 5-8 GPUs" in of_prices
+    header, of_fifo, of_sjf = lines_of(swept.text(200))[:3]
     assert "GPU-WEIGHTED QUEUED" in header
     assert header.endswith("TIME QUEUED, MEAN, queue q8 TIME QUEUED, MEAN, jobs with 5-8 GPUs")
     assert (of_fifo.endswith(" 45s 45s"), of_sjf.endswith(" 9m 5s 9m 5s")) == (True, True)
