@@ -7,7 +7,7 @@ from attrs import define
 
 from gangsched.api import Engine
 from gangsched.cli.grouped_help import SCHEDULING, GroupedHelp
-from gangsched.cli.inputs import apply_files
+from gangsched.cli.inputs import OnWarnings, apply_files
 from gangsched.cli.options import (
     Command,
     config_option,
@@ -101,7 +101,9 @@ class ClusterOptions:
             logging=logging,
         )
 
-    def load(self, engine: Engine, *, partial: bool = False, more_pods: bool = False) -> list[ClusterObject]:
+    def load(
+        self, engine: Engine, *, partial: bool = False, more_pods: bool = False, on_warnings: OnWarnings | None = None
+    ) -> list[ClusterObject]:
         """Apply the files or the live cluster to ``engine``.
 
         With ``partial``, continue if nodes or pods cannot all be listed. With ``more_pods``, the caller will add pods,
@@ -113,7 +115,8 @@ class ClusterOptions:
             )
         is_live = self.kubeconfig is not None or self.kube_context is not None
         cluster = self._snapshot(engine, partial=partial) if is_live else None
-        return apply_files(engine, (*self.files, *self.more), self.nodes, self.gangs, cluster, more_pods=more_pods)
+        paths = (*self.files, *self.more)
+        return apply_files(engine, paths, self.nodes, self.gangs, cluster, more_pods=more_pods, on_warnings=on_warnings)
 
     def _snapshot(self, engine: Engine, *, partial: bool) -> Source:
         """The live cluster as the text of a dump, which takes far less memory than its manifests."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import click
 
@@ -24,6 +24,8 @@ from gangsched.why.input_notes import (
 )
 from gangsched_framework.objects import ClusterObject
 
+OnWarnings = Callable[[Engine, Iterable[str]], None]
+
 
 def apply_files(
     engine: Engine,
@@ -33,11 +35,12 @@ def apply_files(
     cluster: Source | None = None,
     *,
     more_pods: bool = False,
+    on_warnings: OnWarnings | None = None,
 ) -> list[ClusterObject]:
     """Apply ``nodes``, the snapshot of a ``cluster``, then the files in their order. Warnings go to stderr.
 
     ``more_pods`` means that the caller will add pods, so there is no warning about a configuration that serves no pod
-    yet.
+    yet. ``on_warnings`` gets the warnings in place of stderr.
     """
     decoder = engine.decoder
     decoder.context.operator_gangs = gangs
@@ -58,15 +61,17 @@ def apply_files(
             batch.add((*made, *loaded.objects), replace=True)
     finally:
         progress.end()
-    warn(
-        (
-            *engine.config.warnings,
-            *decoder.warnings,
-            *dropped_for_plugins(engine.config, engine.registry, dropped_keys(decoder.context.facts)),
-            *unheeded_queues(engine, loaded.objects),
-            *(unheeded_groups if more_pods else unheeded_by_volcano)(engine, loaded.objects),
-        )
+    warnings = (
+        *engine.config.warnings,
+        *decoder.warnings,
+        *dropped_for_plugins(engine.config, engine.registry, dropped_keys(decoder.context.facts)),
+        *unheeded_queues(engine, loaded.objects),
+        *(unheeded_groups if more_pods else unheeded_by_volcano)(engine, loaded.objects),
     )
+    if on_warnings is None:
+        warn(warnings)
+    else:
+        on_warnings(engine, warnings)
     if loaded.is_dump:
         click.echo(dump_summary(loaded), err=True)
     else:

@@ -9,6 +9,7 @@ from attrs import asdict
 
 from gangsched.api import Engine
 from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
+from gangsched.cli.held_warnings import HeldWarnings
 from gangsched.cli.inputs import warn
 from gangsched.cli.logs import configure_logging
 from gangsched.cli.options import (
@@ -26,7 +27,7 @@ from gangsched.gc_tuning import calm_collector
 from gangsched.host.pools.deadlocks import deadlocks
 from gangsched.manifests.dumps.facts import Facts
 from gangsched.why.caveats import Caveats
-from gangsched.why.wording import with_caveats
+from gangsched.why.wording import not_modelled_text, with_caveats
 
 _OUTPUTS = ("table", "wide", "json", "yaml")
 
@@ -56,7 +57,8 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     options = ClusterOptions(**given)
     namespace = options.namespace  # before `load` fills in the context's: without -n, `run` shows every namespace
     engine = options.empty_engine(tracing=trace, logging=verbose)
-    options.load(engine)
+    warnings = HeldWarnings(output)
+    options.load(engine, on_warnings=warnings.add)
     machine = output in ("json", "yaml")
     if trace:
         show_cycles(engine, on_stderr=machine)
@@ -76,10 +78,11 @@ def run(context: click.Context, /, once: bool, output: str, trace: bool, verbose
     autoscaler = engine.api_server.autoscaler
     stuck = deadlocks(autoscaler, engine.api_server)
     surprises = engine.surprises
+    unsaid = [rule for rule in rules if rule not in surprises]
+    warnings.release(not_modelled_text(unsaid))
     warn((*surprises, *map(str, stuck), *_empty_namespace(engine, namespace)))
     workloads = engine.decoder.context.skipped_workloads.values()
     skipped = [asdict(workload) for workload in workloads if namespace in (None, workload.namespace)]
-    unsaid = [rule for rule in rules if rule not in surprises]
     if machine:
         not_modelled = list(dict.fromkeys((*rules, *Caveats(engine).of_all_gates())))
         document = {**view_run(engine, reports, namespace).document(), "notModelled": not_modelled}

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
-from gangsched.cli.inputs import warn
+from gangsched.cli.held_warnings import HeldWarnings
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.refused_queues import reporting_refused_queues
@@ -86,19 +86,22 @@ def whatif(
         raise click.UsageError(
             "there is nothing to try: give --add, --add-nodes, --delete, --drain, --with-config or --fit"
         )
-    unchanged, changed, finished = _engines(options, with_config, more_pods=bool(add or workload))
+    warnings = HeldWarnings(output)
+    unchanged, changed, finished = _engines(options, with_config, warnings, more_pods=bool(add or workload))
     # The namespace may come from the kubeconfig, so it is known only once the input has been read.
     result = run_trial(evolve(trial, namespace=options.namespace), unchanged, changed, finished)
-    warn(result.warnings)
+    warnings.add(changed, result.warnings)
     if output in ("json", "yaml"):
         print_document(result.document(), output)
     else:
-        print_text(result.markdown() if output == "markdown" else result.text(screen_width()))
+        text = result.markdown() if output == "markdown" else result.text(screen_width())
+        warnings.release(text)
+        print_text(text)
     return 0 if result.passes else 1
 
 
 def _engines(
-    options: ClusterOptions, other_config: tuple[str, ...], *, more_pods: bool
+    options: ClusterOptions, other_config: tuple[str, ...], warnings: HeldWarnings, *, more_pods: bool
 ) -> tuple[Engine, Engine, FinishedPods]:
     """Two engines with the same objects, and the finished pods. The input is read once, as it may be a pipe.
 
@@ -109,5 +112,5 @@ def _engines(
     if config is not None:
         read_also_for(config, first)
     with first.api_server.admitting_later():
-        objects = options.load(first, more_pods=more_pods)
+        objects = options.load(first, more_pods=more_pods, on_warnings=warnings.add)
         return first, first.fork() if config is None else first.restarted(config), FinishedPods(objects)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import click
@@ -13,6 +13,7 @@ from attrs import evolve
 
 from gangsched.api import Engine
 from gangsched.cli.cluster_options import ClusterCommand, ClusterOptions, cluster_options
+from gangsched.cli.held_warnings import HeldWarnings
 from gangsched.cli.options import Words
 from gangsched.cli.output import print_document, print_text, screen_width
 from gangsched.cli.views.why_text import failures_text, waiting_text
@@ -55,15 +56,17 @@ def why(name: str | None, everywhere: bool, output: str, **given: Any) -> None:
         name, given["more"] = None, (name, *given["more"])
     options = ClusterOptions(**given)
     engine = options.empty_engine(skip_extenders=True)
-    options.load(engine, partial=True)
+    warnings = HeldWarnings(output)
+    options.load(engine, partial=True, on_warnings=warnings.add)
     namespace = None if everywhere else options.namespace
     if name is None:
         text, document = _every_job(engine, namespace)
     elif output == "table" and sys.stdout.isatty():
-        return _print_in_two_parts(engine, name, namespace, options)
+        return _print_in_two_parts(engine, name, namespace, options, warnings.release)
     else:
         answer = _for_command_line(engine.why(name, namespace=namespace), options)
         text, document = answer.text(screen_width()), answer.document()
+    warnings.release(text)
     print_text(text) if output == "table" else print_document(document, output)
 
 
@@ -73,7 +76,9 @@ def _for_command_line(answer: Answer, options: ClusterOptions) -> Answer:
     return evolve(answer, remedies=tuple(remedies), _upcoming=None)
 
 
-def _print_in_two_parts(engine: Engine, name: str, namespace: str | None, options: ClusterOptions) -> None:
+def _print_in_two_parts(
+    engine: Engine, name: str, namespace: str | None, options: ClusterOptions, on_answer: Callable[[str], None]
+) -> None:
     """Print the state and the cause at once, and the rest after the search, which can take a while."""
     width, printed = screen_width(), list[str]()
 
@@ -83,7 +88,9 @@ def _print_in_two_parts(engine: Engine, name: str, namespace: str | None, option
 
     answer = ask.why(engine, name, namespace, print_cause)
     assert isinstance(answer, Answer)
-    paragraphs = _PARAGRAPH.split(_for_command_line(answer, options).text(width))
+    text = _for_command_line(answer, options).text(width)
+    on_answer(text)
+    paragraphs = _PARAGRAPH.split(text)
     if printed == [head := _head(answer, width)]:
         paragraphs = paragraphs[len(_PARAGRAPH.split(head)) :]
     if paragraphs:

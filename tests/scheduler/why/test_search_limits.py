@@ -40,7 +40,9 @@ def test_a_terminal_gets_the_cause_before_the_search_and_no_line_twice(capsys, m
         return search(*arguments)
 
     monkeypatch.setattr(in_model, "search_remedies", watched)
-    command._print_in_two_parts(engine, "job/j", None, ClusterOptions((), (), None, "auto", None, (), "", ""))
+    command._print_in_two_parts(
+        engine, "job/j", None, ClusterOptions((), (), None, "auto", None, (), "", ""), lambda _: None
+    )
     assert before == ["".join(whole.splitlines(keepends=True)[:2])]
     assert before[0] + capsys.readouterr().out == f"{whole}\n"
 
