@@ -135,7 +135,7 @@ class Comparison(ShownAsText):
             {"run": outcome.names[index], "against": outcome.names[0], "value": value, **effect}
             for value, metric in asked
             for index in range(1, len(self.runs))
-            if (effect := outcome.effect(index, metric, value)) is not None
+            if (effect := outcome.listed_effect(index, metric, value)) is not None
         ]
 
     @property

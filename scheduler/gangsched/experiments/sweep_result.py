@@ -13,7 +13,7 @@ from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.documents.notebook import ShownAsText
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.judging.cheapest import Candidate, Choice
-from gangsched.experiments.judging.effects import Effect, Values, paired_effect
+from gangsched.experiments.judging.effects import Effect, Values, paired_effect, without_verdict
 from gangsched.experiments.judging.figures import Value
 from gangsched.experiments.judging.headline import Headline, headline_of
 from gangsched.experiments.judging.intervals import mean_interval
@@ -90,8 +90,7 @@ class Sweep(ShownAsText):
         self.failures = [run for run in (*runs, *other_runs) if run["error"] is not None]
         self.not_judged += (
             f"{each.names[1]} cannot be compared with {each.names[0]}, because --at gives them different jobs"
-            for each in self._comparisons.values()
-            if each.pair(1).has_other_jobs
+            for each in self._with_other_jobs.values()
         )
 
     @cached_property
@@ -119,9 +118,9 @@ class Sweep(ShownAsText):
         """True if some cluster and policy meet the goals for every trace and load, or if no goals were given.
 
         The goals are the conditions in the argument ``require``, such as ``queued_p90<=2h``. When this is False,
-        ``gangsched sweep`` exits with code 1.
+        ``gangsched sweep`` exits with code 1. A setting whose cost leaves out its late nodes does not count.
         """
-        return not self._choice.goals or bool(self._choice.sufficient)
+        return not self._choice.goals or self.cheapest is not None
 
     @cached_property
     def verdict(self) -> list[str]:
@@ -162,14 +161,13 @@ class Sweep(ShownAsText):
                 by_seed.setdefault(setting_of(run), {})[run["seed"]] = run
         effects = []
         for setting, baseline in baselines_of(list(by_seed)).items():
-            if (outcome := self._comparisons.get(setting)) is not None and outcome.pair(1).has_other_jobs:
-                continue
             pairs = [(by_seed[baseline][seed], run) for seed, run in by_seed[setting].items()]
             labels = dict(zip(AXES, setting, strict=True)) | {"against": dict(zip(AXES, baseline, strict=True))}
             for metric in METRICS:
                 before = self._values(baseline, metric, [row for row, _ in pairs])
                 effect = paired_effect(metric, before, self._values(setting, metric, [row for _, row in pairs]))
-                effects += [] if effect is None else [labels | effect]
+                if effect is not None:
+                    effects.append(labels | (without_verdict(effect) if setting in self._with_other_jobs else effect))
         return effects
 
     def _values(self, setting: Setting, metric: str, resamples: list[Row]) -> Values:
@@ -183,7 +181,7 @@ class Sweep(ShownAsText):
         judged: Row = {"settings": self.settings, "cheapest": self.cheapest, "verdict": self.verdict}
         rest = {"not_judged": self.not_judged, "reused": self.reused, "warnings": self.warnings}
         if not self._choice.goals:
-            judged = {"verdict": self._price_sentences} if self._priced else {}
+            judged = {"verdict": self._price_sentences} if self._priced or self._with_other_jobs else {}
         return tables | judged | rest
 
     def chart(self) -> Figure:
@@ -291,7 +289,8 @@ class Sweep(ShownAsText):
 
     @cached_property
     def _headline_effects(self) -> list[Row]:
-        return [row for row in self.effects if row["metric"] == self._headline.mean]
+        rows = (row for row in self.effects if row["metric"] == self._headline.mean)
+        return [row for row in rows if setting_of(row) not in self._with_other_jobs]
 
     def _effects(self) -> Cells:
         axes, lines = self._axes, []
@@ -316,6 +315,11 @@ class Sweep(ShownAsText):
             for setting, baseline in baselines_of(list(candidates)).items()
         }
         return {setting: each for setting, each in outcomes.items() if each is not None}
+
+    @cached_property
+    def _with_other_jobs(self) -> dict[Setting, Outcome]:
+        """The comparisons in which ``at`` gives a setting other jobs than its baseline."""
+        return {setting: each for setting, each in self._comparisons.items() if each.pair(1).has_other_jobs}
 
     @cached_property
     def _priced(self) -> list[Prices]:

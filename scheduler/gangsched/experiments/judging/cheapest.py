@@ -175,14 +175,6 @@ class Choice:
         return [self.by_cost(group) for group in groups.values()]
 
     @cached_property
-    def sufficient(self) -> list[list[Judged]]:
-        """Return the results of each pair of cluster and policy that meets the goals for every trace and load."""
-        by_cluster: dict[object, list[Judged]] = {}
-        for each in self.judged:
-            by_cluster.setdefault((each.candidate.labels["policy"], each.candidate.labels["nodes"]), []).append(each)
-        return [settings for settings in by_cluster.values() if all(each.is_met for each in settings)]
-
-    @cached_property
     def cheapest(self) -> Judged | None:
         """Return the sweep's result for the cheapest pair of cluster and policy that always meets the user's goals.
 
@@ -190,9 +182,12 @@ class Choice:
         those replays, and its cost is that of its most expensive replay. The result is that replay of the cheapest
         qualifying pair, or None if no pair qualifies.
         """
+        by_cluster: dict[object, list[Judged]] = {}
+        for each in self.judged:
+            by_cluster.setdefault((each.candidate.labels["policy"], each.candidate.labels["nodes"]), []).append(each)
         dearest = [
             max(settings, key=lambda each: (round(self.cost_of(each), 6), each.candidate.labels["load"]))
-            for settings in self.sufficient
+            for settings in by_cluster.values()
             if all(each.may_win for each in settings)
         ]
         return next(iter(self.by_cost(dearest)), None)

@@ -122,6 +122,11 @@ def paired_effect(metric: str, before: Values, after: Values) -> Effect | None:
     }
 
 
+def without_verdict(effect: Effect) -> Effect:
+    """Return the effect without its direction and interval, for two runs that cannot be compared."""
+    return {**effect, "direction": None, "ci_low": None, "ci_high": None, "needs": None, "days_needed": None}
+
+
 def _known(pairs: Sequence[tuple[float | None, float | None]]) -> list[_Pair]:
     return [(old, new) for old, new in pairs if old is not None and new is not None]
 

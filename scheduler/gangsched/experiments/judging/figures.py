@@ -12,6 +12,7 @@ from gangsched.experiments.judging.measuring import excess_without_days, of_jobs
 from gangsched.experiments.judging.metrics import METRICS, Metric
 from gangsched.experiments.judging.sizes import SizeClass, size_classes
 from gangsched.experiments.run import Run, same_in_every_run
+from gangsched.replay.results.cost import LateNode
 from gangsched.replay.results.tables import Row
 
 Value = str | float
@@ -45,7 +46,7 @@ class Measured(NamedTuple):
     unserved_jobs: Sequence[Unserved] = ()
     served: Row | None = None
     added: Sequence[str] | None = ()
-    free_nodes: Sequence[str] = ()
+    free_nodes: Sequence[LateNode] = ()
 
     @property
     def unserved(self) -> int:
@@ -129,14 +130,13 @@ def _measured(
     unserved: Sequence[Any] = (),
     served: Row | None = None,
     added: Sequence[str] | None = (),
-    free_nodes: Sequence[str] = (),
+    free_nodes: Sequence[Any] = (),
 ) -> Measured:
     """Read one row of a sweep's cache. Those of 0.5.0 end after ``without_day``."""
     by_number = {name: {int(day): each for day, each in own.items()} for name, own in without_day.items()}
     jobs = [Unserved(*job) for job in unserved]
-    return Measured(
-        metrics, stopped, by_number, jobs, served, None if added is None else tuple(added), tuple(free_nodes)
-    )
+    late = tuple((name, ordered, price) for name, ordered, price in free_nodes)
+    return Measured(metrics, stopped, by_number, jobs, served, None if added is None else tuple(added), late)
 
 
 def _added(run: Run, positions: Sequence[int]) -> tuple[str, ...] | None:

@@ -10,7 +10,14 @@ from typing import Literal
 
 from attrs import field, frozen
 
-from gangsched.experiments.judging.effects import Effect, Values, clearly_best, is_about_equal, paired_effect
+from gangsched.experiments.judging.effects import (
+    Effect,
+    Values,
+    clearly_best,
+    is_about_equal,
+    paired_effect,
+    without_verdict,
+)
 from gangsched.experiments.judging.figures import DEFAULT_COLUMN, Figures, Value, in_order, value_text
 from gangsched.experiments.judging.goals import Goal, Replays, Verdict
 from gangsched.experiments.judging.headline import Headline, headline_of
@@ -119,9 +126,12 @@ class Outcome:
 
     def effect(self, index: int, metric: str, value: Value | None = None) -> Effect | None:
         """How the run at ``index`` differs from the first. None without resamples, or if it has other jobs."""
-        if self.pair(index, value).has_other_jobs:
-            return None
-        return paired_effect(metric, self._values(0, metric, value), self._values(index, metric, value))
+        return None if self.pair(index, value).has_other_jobs else self.listed_effect(index, metric, value)
+
+    def listed_effect(self, index: int, metric: str, value: Value | None) -> Effect | None:
+        """Return the row for ``Comparison.effects``. A run with other jobs has one too, as programs look it up."""
+        effect = paired_effect(metric, self._values(0, metric, value), self._values(index, metric, value))
+        return without_verdict(effect) if effect and self.pair(index, value).has_other_jobs else effect
 
     def clear_change(
         self, index: int, metric: str, value: Value | None = None

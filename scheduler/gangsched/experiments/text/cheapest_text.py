@@ -85,12 +85,13 @@ def sentences(choice: Choice) -> list[str]:
         text = " ".join(_about(rivals, choice, names))
         if demand := names.demand(rivals[0].candidate):
             text = f"For {demand}: {text}"
-        lines.append(text if any(each.is_met for each in rivals) else Missed(text))
+        lines.append(text if any(each.may_win for each in rivals) else Missed(text))
     if len(lines) > 1:
         every = " and ".join(axis for axis in ("trace", "load") if axis in names.axes)
-        if not choice.sufficient:
-            lines.append(Missed(f"No setting that was tried is enough for every {every}."))
-        elif choice.cheapest is not None:
+        if choice.cheapest is None:
+            which = "can be ranked" if any(each.has_free_nodes for each in choice.judged) else "was tried"
+            lines.append(Missed(f"No setting that {which} is enough for every {every}."))
+        else:
             name, but = names.of(choice.cheapest.candidate), _but(choice.cheapest, choice, names)
             lines.append(f"The first setting that is enough for every {every} is {name}{but}.")
     return lines

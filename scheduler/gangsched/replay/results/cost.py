@@ -21,6 +21,8 @@ DEFINITION = (
     "the last arrival."
 )
 COST_COLUMNS = ("node", "model", "pool", "ordered", "removed", "price")
+LateNode = tuple[str, float, float]
+"""The columns ``node``, ``ordered`` and ``price``. Two runs leave out the same cost only if all three agree."""
 
 
 @frozen
@@ -61,7 +63,7 @@ class Cost:
             return Fraction(0)
         return sum(self.prices[lease.models] * time for lease, time in times) * Fraction(above_minimum, whole_time)
 
-    def nodes_left_out(self) -> list[str]:
+    def nodes_left_out(self) -> list[LateNode]:
         """Return the nodes whose price ``per_day`` lacks, because they came or changed their model after ``period``.
 
         A pool pays for its late nodes, unless they only bring it up to its minimum.
@@ -70,10 +72,11 @@ class Cost:
         sizes = Counter(lease.pool for lease in self.leases if lease.ordered < period <= lease.end(self.end))
         paying = {pool for pool, minimum in self.pool_minimums.items() if sizes[pool] >= minimum}
         late = (lease for lease in self.leases if lease.ordered >= period and lease.pool not in paying)
-        return sorted({lease.node for lease in late if lease.paid(self.end) and self.prices[lease.models]})
+        paid = (lease for lease in late if lease.paid(self.end) and self.prices[lease.models])
+        return [(lease.node, seconds(lease.ordered), float(self.prices[lease.models])) for lease in paid]
 
     def warnings(self) -> Iterator[str]:
-        if nodes := self.nodes_left_out():
+        if nodes := sorted({name for name, _, _ in self.nodes_left_out()}):
             yield (
                 f"--price: the cost per day is a mean up to the last arrival, so it leaves out "
                 f"{counted(len(nodes), 'node')} that came or changed later ({listed(map(printable, nodes))}); "

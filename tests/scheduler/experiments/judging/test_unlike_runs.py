@@ -27,7 +27,8 @@ def test_added_jobs_are_no_gain():
     result = compare(ROWS, "1x8gpu", policies=["fifo", MORE], seeds=2, resample="chance")
     assert [run["queued_mean"] for run in result.table] == [1770, 1180]
     assert result.finding["sentences"][0].startswith(CANNOT)
-    assert (result.finding["winner"], result.effects) == (None, [])
+    assert result.finding["winner"] is None
+    assert {(row["direction"], row["ci_low"], row["needs"]) for row in result.effects} == {(None, None, None)}
     for text in (result.text(), result.markdown(), str(result.finding)):
         assert "33%" not in text
         assert "no resample has jobs" not in text
@@ -66,7 +67,9 @@ def test_run_folders_follow_both_rules():
 
 def test_a_sweep_does_not_compare_other_jobs():
     result = sweep([ROWS], "1x8gpu", policies=["fifo", MORE], require="queued_mean<=0.9x", seeds=1, processes=1)
-    assert (result.goals_met, result.effects) == (False, [])
+    assert not result.goals_met
+    assert {(row["direction"], row["needs"]) for row in result.effects} == {(None, None)}
+    assert not result._effects()
     assert any(text.startswith(CANNOT) for text in result.not_judged)
 
 
@@ -90,7 +93,18 @@ def test_free_nodes_meet_no_limit_on_the_cost():
 )
 def test_free_nodes_are_the_cheapest_only_if_every_setting_has_them(policies, cheapest):
     result = sweep([ROWS], "1x8gpu", policies=policies, price={"gpu": 10}, require="queued_max<=10m", processes=1)
-    assert result.goals_met
+    assert result.goals_met == (cheapest is not None)
     assert (result.cheapest or {}).get("policy") == cheapest
     assert ("cannot be ranked" in result.verdict[0]) == ("cost incomplete" in result.text(200)) == (cheapest != GROWN)
     assert ("cheapest, met" in result.text(200)) == (cheapest is not None)
+
+
+@pytest.mark.parametrize(("time", "gpus", "is_met"), [("10m", 8, True), ("5m", 8, False), ("10m", 16, False)])
+def test_late_nodes_of_one_name_are_alike_only_at_one_time_and_price(time, gpus, is_met):
+    def options(time, gpus):
+        node = make_node("extra").capacity(gpu=gpus, pods=110).label("nvidia.com/gpu.product", f"G{gpus}").obj()
+        return {"at": {time: node}, "price": {"gpu": 10, f"G{gpus}": gpus}}
+
+    replay_trace(ROWS, "1x8gpu", out="before", **options("10m", 8))
+    after = {"after": options(time, gpus)}
+    assert compare(ROWS, "1x8gpu", runs=["before"], policies=after, require="cost_per_day<=1x").goals_met == is_met
