@@ -95,6 +95,7 @@ _INTERNAL = (
         "before_1_37",
         "requires_equal_priority",
         "beside_the_point",
+        "entry_rank",
         "titles",
         "titled",
         "seed_warnings",

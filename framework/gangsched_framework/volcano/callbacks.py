@@ -101,7 +101,7 @@ class Callbacks:
         return (*keys, queue.queue.creation_timestamp, queue.name)
 
     def job_key(self, job: JobInfo) -> Key:
-        return (*self._job_keys(job), job.group.creation_timestamp, job.uid, job.key)
+        return (*self._job_keys(job), job.group.creation_timestamp, job.entry_rank, job.uid, job.key)
 
     def _job_keys(self, job: JobInfo) -> list[Any]:
         return [key(job) for _, _, key in self.callbacks["job_order"]]

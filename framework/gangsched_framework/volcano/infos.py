@@ -156,6 +156,8 @@ class JobInfo:
     sub_jobs: Sequence[SubJobInfo] = ()
     tier: int | None = None
     hypernode: HyperNodeInfo | None = None
+    entry_rank: int = field(default=0, init=False)
+    """In a replay of plain manifests, the job's position in the file."""
 
     def count(self, task: TaskInfo, sign: int) -> None:
         """Add the task to the counters under its present status, or with ``sign`` -1 take it out."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, cast
 
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Sortable
 from gangsched_framework.uids import is_server_uid
+from gangsched_framework.waiting_job import Job
 from gangsched_plugins.names import PRIORITY_SORT
 
 
@@ -29,7 +30,7 @@ class PrioritySort:
         In a replay of plain manifests, the third item keeps the jobs in the order of the file.
         """
         if (order := getattr(self._handle, "entry_order", None)) is not None:
-            return (-entity.priority, entity.timestamp, order.rank_of(entity))
+            return (-entity.priority, entity.timestamp, order.rank_of(cast("Job", entity).source))
         if getattr(self._handle, "has_dump", False) and _is_added(entity):
             return (-entity.priority, entity.timestamp, 1)
         return (-entity.priority, entity.timestamp)

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING
 
-from attrs import asdict, evolve
+from attrs import evolve
 
 from gangsched.engine.cluster.entry_order import EntryOrder
 from gangsched.engine.model.decisions import Bind, Decision, Evict, SetGroupPhase
@@ -185,6 +185,8 @@ class Lifecycle:
         """Create the object, or replace the one of its name."""
         if self._declares_queues:
             self._declare_queue_of(obj)
+        if (order := self._core.world.entry_order) is not None and isinstance(obj, Pod | Group):
+            order.rank_of(obj)
         self._note_request(obj)
         if isinstance(obj, Pod):
             if self._routing is not None or obj.annotations:
@@ -691,7 +693,7 @@ class Lifecycle:
             "quotas": self.admission.is_exempt is None,
             "routing": None if self._routing is None else tuple(self._routing),
             "declares_queues": self._declares_queues,
-            "entry_order": None if entry_order is None else asdict(entry_order),
+            "entry_order": None if entry_order is None else dict(entry_order.ranks),
             "grace": (self._grace, self._stops_as_recorded),
             "victims": self.victims.export_state(),
             "clock": self.clock.export_state(),
@@ -711,8 +713,8 @@ class Lifecycle:
             self.admission.is_exempt = None if state["quotas"] else self.workloads.is_listed
             self._routing = Routing(*state["routing"]) if state.get("routing") else None
             self._declares_queues = state.get("declares_queues", False)
-            if order := state.get("entry_order"):
-                self._core.world.entry_order = EntryOrder(dict(order["ranks"]), order["last_rank"], order["last_key"])
+            if (ranks := state.get("entry_order")) is not None:
+                self._core.world.entry_order = EntryOrder(dict(ranks))
             self._set_grace(*state.get("grace", (0, False)))
             self.victims.restore_state(state["victims"])
             self.clock.restore_state(state["clock"])

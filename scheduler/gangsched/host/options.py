@@ -102,7 +102,7 @@ class HostOptions:
     tie_seed: int | None = None
     """Draws one order of the nodes for the whole replay. It decides ties, and where Volcano tries to evict first."""
     keeps_entry_order: bool = False
-    """Whether jobs that tie under PrioritySort go in the order in which they came, and not by name."""
+    """Whether jobs that tie under PrioritySort or Volcano go in the order in which they came, and not by name."""
     declares_queues: bool = False
     """Whether a queue is created, with weight 1, when a pod or group first names it."""
     start: str = ""

@@ -55,11 +55,12 @@ def bare(name):
 
 
 @pytest.mark.parametrize("make", [bare, lambda name: job(name, seconds=100)])
-def test_kube_follows_the_order_of_the_file_but_not_that_of_an_event_trace(make):
+@pytest.mark.parametrize("policy", ["kube", "volcano"])
+def test_ties_follow_the_order_of_the_file_but_not_that_of_an_event_trace(make, policy):
     jobs = list(map(make, "cdab"))
-    assert waits(replay_trace(jobs, "1x8gpu")) == {"c": 0, "d": 100, "a": 200, "b": 300}
+    assert waits(replay_trace(jobs, "1x8gpu", policy=policy)) == {"c": 0, "d": 100, "a": 200, "b": 300}
     events = [{"gangsched_trace": 1}, {"t": 0, "add": jobs}]
-    assert waits(replay_trace(events, "1x8gpu")) == {"a": 0, "b": 100, "c": 200, "d": 300}
+    assert waits(replay_trace(events, "1x8gpu", policy=policy)) == {"a": 0, "b": 100, "c": 200, "d": 300}
 
 
 @pytest.mark.parametrize("idle", [True, False])
@@ -76,9 +77,10 @@ def test_a_saved_engine_of_a_moment_keeps_the_order_of_the_file(tmp_path):
     assert bound == ["default/c", "default/b", "default/a"]
 
 
-def test_jobs_in_the_order_of_their_names_share_a_sort_key():
-    engine = engine_at([*map(bare, "xyab")], 0, "1x8gpu")
-    assert list(engine.core.world.entry_order.ranks.values()) == [0, 0, 1, 1]
+def test_a_lone_pod_keeps_its_place_before_a_gang_under_volcano():
+    gang = PodGroup(namespace="default", name="a", uid="a", minimum=1)
+    jobs = [bare("z"), gang, evolve(bare("a-0"), group_name="a")]
+    assert waits(replay_trace(jobs, "1x8gpu", policy="volcano")) == {"z": 0, "a": 100}
 
 
 def test_a_program_may_give_manifests_or_objects():

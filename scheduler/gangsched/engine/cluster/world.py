@@ -81,7 +81,7 @@ class World:
     has_dump: bool = field(default=False, init=False)
     """Whether the host has read jobs from a real cluster, to which a user may add others."""
     entry_order: EntryOrder | None = field(default=None, init=False)
-    """If the host sets it, PrioritySort breaks ties by it."""
+    """If the host sets it, PrioritySort and Volcano's sessions break ties by it."""
     job_progress: Callable[[EntityKey], JobProgress | None] = field(default=lambda _: None, init=False)
     """``Handle.job_progress``. A host that has a clock sets it."""
     on_pod_left: list[Callable[[str], object]] = field(factory=list)

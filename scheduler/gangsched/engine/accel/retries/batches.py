@@ -16,7 +16,7 @@ from gangsched_queue.stores.backoff import release_time
 F = TypeVar("F")
 
 Member = tuple[Key, EntityKey]
-"""A suspended tree. The trees of a batch are popped in the order of these pairs."""
+"""A tree or pod of a batch. The members of a batch are popped in the order of these pairs."""
 
 NEVER = 1 << 80
 _DUE = attrgetter("due")

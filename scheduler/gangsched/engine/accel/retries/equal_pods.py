@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Mapping
 
+from gangsched.engine.accel.retries.batches import Member
 from gangsched.engine.accel.retries.memo import Memo
-from gangsched.engine.accel.retries.order import RetryOrder
+from gangsched.engine.accel.retries.order import RANK_ITEMS, RetryOrder
 from gangsched.engine.accel.retries.pod_batch import PodBatch, PodFailure, WaitingPod
 from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.engine.model.report import CycleReport, Refused
@@ -30,7 +31,7 @@ _POST_FILTERS_BY_SPEC = frozenset({"DefaultPreemption", "DynamicResources"})
 """The PostFilter plugins that treat pods with the same spec alike."""
 
 _Turn = tuple[Place, SortKey]
-"""Where the queue pops an entity from, and its sort key there. Entities with the same turn go by their keys."""
+"""Where the queue pops an entity from, and its sort key there without the items that only break ties."""
 
 
 class EqualPods:
@@ -50,6 +51,7 @@ class EqualPods:
         self._failures: dict[Hashable, PodFailure] = {}  # by kind, since the last change
         self._batches: dict[EntityKey, PodBatch] = {}  # by the key of the first pod
         self._behind: dict[EntityKey, PodBatch] = {}  # those with several pods, or with unreported retries
+        self._members: dict[EntityKey, Member] = {}  # of every pod in a batch
         self._just_failed: dict[EntityKey, None] = {}
         queue.before_pod_change, queue.before_read = self.release, self.catch_up
 
@@ -64,6 +66,9 @@ class EqualPods:
         if column is None or column.particular or not all(map(only_ranks_nodes, column.per_node)):
             return None
         return pod.scheduler_name, column.number, columns.versions(framework), pod.priority, pod.preemption_policy
+
+    def _sort_key(self, info: QueuedPodInfo) -> SortKey:
+        return self._frameworks[info.pod.scheduler_name].sort_key(info)
 
     # --- real attempts ------------------------------------------------------------------------------------------------
 
@@ -86,7 +91,8 @@ class EqualPods:
             return
         if (kind := self._kind(info.pod)) is not None:
             failure = self._failures.setdefault(kind, PodFailure(kind, verdict))
-            self._batches[info.key] = PodBatch([WaitingPod(info.key, info)], failure)
+            member = self._members[info.key] = self._sort_key(info)[RANK_ITEMS:], info.key
+            self._batches[info.key] = PodBatch([WaitingPod(member, info)], failure)
             self._just_failed[info.key] = None
 
     # --- skipped retries ----------------------------------------------------------------------------------------------
@@ -107,18 +113,22 @@ class EqualPods:
             due.append(known)
             head = self._head()
         # The entity that has to be tried may change the cluster, so the pods behind it keep their place.
-        end = head[1] if head is not None and head[0] == turn else None
+        end = head[2] if head is not None and head[0] == turn else None
         for batch, failure in due:
             ahead = batch if end is None else self._split(batch, batch.count_before(end), turn[0])
             self._fail(ahead, failure, 1, self._queue.clock.time)
             self._waiting.parked.add(ahead.first)
         return bool(due)
 
-    def _head(self) -> tuple[_Turn, EntityKey] | None:
-        place, head = ACTIVE, self._waiting.active.head()
+    def _head(self) -> tuple[_Turn, EntityKey, Member] | None:
+        """Return the next entity's turn, its key, and its position within that turn."""
+        place, items, head = ACTIVE, RANK_ITEMS, self._waiting.active.head()
+        if head is None:  # backoffQ puts the end of the backoff before the sort key
+            place, items, head = BACKOFF, 1 + RANK_ITEMS, self._waiting.backoff.early_head()
         if head is None:
-            place, head = BACKOFF, self._waiting.backoff.early_head()
-        return None if head is None else ((place, head[0]), head[1].key)
+            return None
+        sort_key, key = head[0], head[1].key
+        return (place, sort_key[:items]), key, (sort_key[items:], key)
 
     def _known_failure(self, key: EntityKey) -> tuple[PodBatch, PodFailure] | None:
         """The batch that this pod is the first of, and how it would fail now. None if the pod has to be tried."""
@@ -166,8 +176,8 @@ class EqualPods:
         for key in self._just_failed:
             if (batch := self._batches.get(key)) is not None and self._waiting.parked.get(key) is not None:
                 backoff = backoff_duration(batch.first.unschedulable_count, 1, self._queue.settings)
-                position = self._frameworks[batch.first.pod.scheduler_name].sort_key(batch.first)
-                alike.setdefault((batch.failure, position, backoff), []).append(batch)
+                rank = self._sort_key(batch.first)[:RANK_ITEMS]
+                alike.setdefault((batch.failure, rank, backoff), []).append(batch)
         self._just_failed.clear()
         for batches in alike.values():
             if len(batches) == 1:
@@ -210,17 +220,18 @@ class EqualPods:
 
         After a change of its status alone, its next retry may still be skipped.
         """
-        batch = self._batches.get(key) or next((each for each in self._behind.values() if key in each), None)
-        if batch is None:
+        if (member := self._members.get(key)) is None:
             return
+        batch = self._batches.get(key) or next(each for each in self._behind.values() if member in each)
         if len(batch.pods) > 1:
             place = self._place(batch)
-            if ahead := batch.count_before(key):
+            if ahead := batch.count_before(member):
                 self._split(batch, ahead, place)
             self._split(self._batches[key], 1, place)
         self._report(self._batches[key])
         if not status_only:
             self._forget(key)
+            del self._members[key]
 
     def catch_up(self) -> None:
         """Give every pod its own, current entry in the queue. Their next retries may still be skipped."""

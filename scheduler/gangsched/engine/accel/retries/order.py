@@ -13,6 +13,8 @@ from gangsched_framework.framework import Framework
 from gangsched_queue.entities import Entity
 
 Position = tuple[Key, Member]
+RANK_ITEMS = 2
+"""PrioritySort's key begins with the priority and the time. Any later item breaks ties, and does not change."""
 
 
 class RetryOrder:
@@ -43,5 +45,5 @@ class RetryOrder:
 
     def member(self, entity: Entity) -> Member:
         if self.by_priority_and_time:  # the rank holds those two
-            return self._key(entity)[2:], entity.key
+            return self._key(entity)[RANK_ITEMS:], entity.key
         return self._key(entity) if self._stable else (), entity.key

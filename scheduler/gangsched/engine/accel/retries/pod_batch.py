@@ -8,11 +8,11 @@ from operator import attrgetter
 
 from attrs import define, frozen
 
+from gangsched.engine.accel.retries.batches import Member
 from gangsched.engine.model.report import Refused, SkippedRetries
 from gangsched_framework.infos import QueuedPodInfo
-from gangsched_framework.objects import EntityKey
 
-_KEY = attrgetter("key")
+_MEMBER = attrgetter("member")
 _FEW = 16
 """Inserting one pod into a batch costs about as much as sorting this many that are in order."""
 
@@ -37,7 +37,7 @@ class WaitingPod:
     ``unreported`` is how many of those the host has not been told of.
     """
 
-    key: EntityKey
+    member: Member
     info: QueuedPodInfo
     rounds: int = 0
     unreported: int = 0
@@ -45,7 +45,7 @@ class WaitingPod:
 
 @define(eq=False)
 class PodBatch:
-    """Pods that last ended in ``failure`` at one instant and have the same backoff, in the order of their keys.
+    """Pods that last ended in ``failure`` at one instant and have the same backoff, in the order of the queue.
 
     Only the first pod is in the queue, and only its record is up to date. The others would be in the same place, with
     the same timers. ``rounds`` counts the skipped retries, and ``serial`` is ``SkippedRetries.serial`` of the latest.
@@ -65,12 +65,12 @@ class PodBatch:
         """Whether this is one pod, none of whose retries was skipped as part of a batch."""
         return len(self.pods) == 1 and not self.serial
 
-    def count_before(self, key: EntityKey) -> int:
-        return bisect_left(self.pods, key, key=_KEY)
+    def count_before(self, member: Member) -> int:
+        return bisect_left(self.pods, member, key=_MEMBER)
 
-    def __contains__(self, key: EntityKey) -> bool:
-        at = self.count_before(key)
-        return at < len(self.pods) and self.pods[at].key == key
+    def __contains__(self, member: Member) -> bool:
+        at = self.count_before(member)
+        return at < len(self.pods) and self.pods[at].member == member
 
     def part(self, start: int, stop: int | None = None) -> PodBatch:
         """A batch of some of the pods. The record of its first pod is brought up to date."""
@@ -104,7 +104,7 @@ class PodBatch:
         if not count:
             return None
         verdicts = {pod.info.pod.key: self.failure.verdict}
-        return SkippedRetries(pod.key, count, pod.info.timestamp, self.serial, {}, verdicts)
+        return SkippedRetries(pod.info.key, count, pod.info.timestamp, self.serial, {}, verdicts)
 
     @classmethod
     def merged(cls, batches: Sequence[PodBatch]) -> PodBatch:
@@ -119,7 +119,7 @@ class PodBatch:
         if len(others) * _FEW < len(largest.pods):  # a Job's next pods join its backlog one by one
             pods = largest.pods.copy()
             for pod in others:
-                insort(pods, pod, key=_KEY)
+                insort(pods, pod, key=_MEMBER)
         else:
-            pods = sorted(largest.pods + others, key=_KEY)
+            pods = sorted(largest.pods + others, key=_MEMBER)
         return cls(pods, batches[0].failure, largest.rounds, max(batch.serial for batch in batches))

@@ -76,6 +76,8 @@ def trace_pick(
         session.trace(f"{kind} {_name(item)} picked: the only one")
         return
     deciders = [*(plugin for plugin, _, _ in session.callbacks[f"{kind}_order"]), "age"]
+    if kind == "job":
+        deciders.append("the order of the file")
     decider = next((name for name, a, b in zip(deciders, key(item), key(runner_up), strict=False) if a != b), "name")
     session.trace(f"{kind} {_name(item)} picked by {decider}, before {_name(runner_up)}")
 

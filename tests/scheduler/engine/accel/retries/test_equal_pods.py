@@ -5,7 +5,8 @@ from random import Random
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, replay_trace
+from gangsched.engine.accel.retries.pod_batch import PodBatch
 from gangsched.replay.playing.decision_log import OutcomeLog
 from tests.budget import seeds
 from tests.properties.test_idle_retries import HOSTNAME, NEVER_WITH_X
@@ -97,6 +98,26 @@ def test_a_replay_ends_as_if_every_retry_ran(tmp_path, seed):
     few, many = compare(write(tmp_path / "t.jsonl", trace(seed)), SETUPS[seed % len(SETUPS)], until)
 
     assert few <= many
+
+
+@pytest.mark.parametrize("seed", seeds(1, 40))
+def test_plain_manifests_end_as_if_every_retry_ran(seed):
+    rng = Random(seed)
+    pods = Pods(rng)
+    manifests = [some_node(rng, "n0"), node("n1", "4"), *(each for _ in range(6) for each in pods.burst())]
+
+    fast, plain = (replay_trace(manifests, until=900, idle=idle) for idle in (True, False))
+
+    assert (fast.pods, fast.summary) == (plain.pods, plain.summary)
+
+
+def test_plain_manifests_wait_as_one_whatever_their_names(monkeypatch):
+    steps, fail = [], PodBatch.fail
+    monkeypatch.setattr(PodBatch, "fail", lambda *arguments: steps.append(fail(*arguments)))
+
+    replay_trace([node("n0", "1"), *(pod(f"p{99 - at}", duration="20s") for at in range(20))])
+
+    assert 0 < len(steps) <= 2 * 20
 
 
 class Embedder:
