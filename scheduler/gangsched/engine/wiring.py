@@ -117,9 +117,7 @@ def wire(
         accelerators or ORACLE,
         policy_gate=gates.get("PodGroupPreemptionPolicy", False),
     )
-    skipping = None
-    if accelerators is not None and accelerators.memo is not None and _are_retries_predictable(settings, gates):
-        skipping = partial(_start_skipping, context, handle, registry, settings, accelerators, accelerators.memo)
+    skipping = _skipping_builder(context, handle, registry, settings, accelerators)
     retries = skipping() if settings.idle and skipping is not None else Retries(queue)
     permits = Permits(context, handle.at_permit, retries)
     handle.on_activate = permits.activate
@@ -237,13 +235,19 @@ def _accelerators(handle: EngineHandle, algorithm: PodAlgorithm, settings: Setti
     return Accelerators(handle.tracer, search, boards, memo, None)
 
 
-def _are_retries_predictable(settings: Settings, gates: Mapping[str, bool]) -> bool:
-    return (
-        settings.retry == "backoff"
-        and not settings.tracing
-        and settings.groups.child_order in ("name", "creation")
-        and not gates.get("SchedulerAsyncPreemption", False)
-    )
+def _skipping_builder(
+    context: CycleContext,
+    handle: EngineHandle,
+    registry: Registry,
+    settings: Settings,
+    accelerators: Accelerators | None,
+) -> Callable[[], Retries] | None:
+    """Return ``Parts.start_skipping``. It is None if the result of a retry cannot be predicted under these settings."""
+    if accelerators is None or accelerators.memo is None or settings.groups.child_order not in ("name", "creation"):
+        return None
+    if settings.tracing or settings.retry != "backoff" or handle.feature_gates.get("SchedulerAsyncPreemption", False):
+        return None
+    return partial(_start_skipping, context, handle, registry, settings, accelerators, accelerators.memo)
 
 
 def _start_skipping(
