@@ -267,3 +267,18 @@ def test_a_dry_run_that_leaves_its_pods_assumed_ends_the_core(monkeypatch, core,
         dry_run(core, POD.entity_key)
     with pytest.raises(GangschedError, match="failed earlier"):
         core.step()
+
+
+def test_an_interrupted_view_loses_no_job(monkeypatch):
+    def interrupt(*_):
+        monkeypatch.undo()
+        raise KeyboardInterrupt
+
+    engine = Engine()
+    engine.apply(POD)
+    assert len(engine.why()) == 1
+    engine.apply(make_pod("q").obj())
+    monkeypatch.setattr("gangsched.host.jobs.index.Grouping.file", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        engine.why()
+    assert len(engine.why()) == 2

@@ -147,7 +147,11 @@ class JobIndex:
         return key in self.held, self._arrival[key]
 
     def _grouping(self, name: str, label_of: Callable[[Pod], str]) -> Grouping:
-        self._catch_up()
+        try:
+            self._catch_up()
+        except BaseException:  # Ctrl-C in a view has lost the changes, so the next call files all pods anew
+            self._world.changed_pods = None
+            raise
         if name not in self._groupings:
             self._groupings[name] = Grouping(self, label_of)
         return self._groupings[name]
