@@ -277,10 +277,6 @@ class Node:
         return f"<Node {self.name}: {', '.join(filter(None, parts))}>"
 
 
-POOL_NAME = "gangsched.dev/pool"
-"""A label of each node that a pool has added. Two pools may have templates with the same labels."""
-
-
 def _pool_time(given: Any) -> int:
     return time_argument("Pool", given, "nanoseconds") if isinstance(given, str) or is_timedelta(given) else given
 

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from fractions import Fraction
+from functools import cached_property
 from operator import itemgetter
 from typing import NamedTuple
-
-from attrs import evolve
 
 from gangsched_framework.durations import DURATION, FOREVER, LATEST
 from gangsched_framework.gpus import GPU_MODEL, NO_GPU, UNNAMED_GPU
 from gangsched_framework.job_columns import COLUMN
-from gangsched_framework.objects import POOL_NAME, QUEUE_NAME, EntityKey, Node, Pod, Pool
+from gangsched_framework.objects import QUEUE_NAME, EntityKey, Node, Pod
 from gangsched_framework.state.hierarchy import Forest
 
 NORMAL = Fraction(1)
@@ -42,13 +41,9 @@ class Speeds:
         self.rules = tuple(rules)
         """The first rule that matches decides."""
         self.nodes = tuple(nodes)
-        """Every node that the cluster may have at some time."""
+        """The nodes that ``slowest_first`` ranks. A replay gives every node that the cluster may have at some time."""
         self.columns = tuple(dict.fromkeys(column for rule in self.rules for column, _ in rule.cells))
         self._known: dict[tuple[tuple[str, ...], tuple[str, ...]], Fraction] = {}
-        self._by_model: dict[tuple[str, ...], list[Node]] = {}
-        self._among: tuple[object, Speeds] | None = None
-        for node in self.nodes:
-            self._by_model.setdefault(models_of(node), []).append(node)
 
     def __bool__(self) -> bool:
         return bool(self.rules)
@@ -86,13 +81,12 @@ class Speeds:
                 return Fraction(*rule.speed)
         return NORMAL
 
-    def among(self, nodes: Iterable[Node], pools: Iterable[Pool]) -> Speeds:
-        """Return the same speeds for the cluster as it is now, with its ``nodes`` and one node of each pool."""
-        nodes, pools = tuple(nodes), tuple(pools)
-        if self._among is None or self._among[0] != (nodes, pools):
-            examples = (evolve(pool.template, labels={**pool.template.labels, POOL_NAME: pool.name}) for pool in pools)
-            self._among = (nodes, pools), Speeds(self.rules, (*nodes, *examples))
-        return self._among[1]
+    @cached_property
+    def _by_model(self) -> dict[tuple[str, ...], list[Node]]:
+        by_model: dict[tuple[str, ...], list[Node]] = {}
+        for node in self.nodes:
+            by_model.setdefault(models_of(node), []).append(node)
+        return by_model
 
     def slowest_first(self, pod: Pod) -> list[tuple[Fraction, list[Node]]]:
         """Return the pod's speed on each GPU model, with the nodes of that model. The slowest model comes first."""

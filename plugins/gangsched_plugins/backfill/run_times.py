@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 from fractions import Fraction
+from itertools import filterfalse
 from typing import NamedTuple
 
 from gangsched_framework.backfill import request_of
@@ -30,7 +31,6 @@ class _Slowest(NamedTuple):
 class RunTimes:
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
-        self._cluster: object = None
         self._present = Speeds()
         self._version = 0
         self._slowest: dict[Hashable, _Slowest] = {}
@@ -55,14 +55,12 @@ class RunTimes:
 
     def _follow_nodes(self) -> None:
         """Find the slowest node again for each pod whose own has gone, or that could use a slower new one."""
-        table, pools = self._handle.snapshot.table, getattr(self._handle, "pools", ())
-        table.settle()
-        if self._cluster == (table.classes, pools):
+        speeds = getattr(self._handle, "present_speeds", self._handle.speeds)
+        if speeds is self._present:
             return
-        before = set(self._present.nodes)
-        self._cluster, self._present = (table.classes, pools), self._handle.speeds.among(table.nodes, pools)
-        present = set(self._present.nodes)
-        arrived = Speeds(self._present.rules, (node for node in self._present.nodes if node not in before))
+        before, present = set(self._present.nodes), set(speeds.nodes)
+        arrived = Speeds(speeds.rules, filterfalse(before.__contains__, speeds.nodes))
+        self._present = speeds
         for key, old in self._slowest.items():
             new = _slowest_of(arrived if old.node is None or old.node in present else self._present, old.pod)
             if old.node not in present or (new.node is not None and new.speed < old.speed):

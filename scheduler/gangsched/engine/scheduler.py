@@ -137,6 +137,10 @@ class Scheduler:
     def speeds(self, speeds: Speeds) -> None:
         self._handle.speeds = speeds
 
+    @property
+    def present_speeds(self) -> Speeds:
+        return self._handle.present_speeds
+
     @classmethod
     def from_config(
         cls,

@@ -34,7 +34,7 @@ from gangsched.host.outages import Outages, without_maintenance
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched.host.server.batches import Batch, planning
 from gangsched.host.server.leftovers import Leftovers
-from gangsched.host.server.node_updates import slips_of_new_node
+from gangsched.host.server.node_updates import slips_of_new_node, slips_of_update
 from gangsched.host.server.refused_trees import warn_of_refused_tree
 from gangsched.host.server.server_objects import is_another, leaves_orphans, uid_on_server, watched
 from gangsched.host.server.sources import Source as Source
@@ -263,6 +263,8 @@ class ApiServer:
         """Update an object or a held pod, which keeps its uid, node and status. Raises InputError."""
         self._catch_up_on(obj)
         known = self.outages.down[obj.name] if self.outages.is_down(obj) else self.admission.known(obj)
+        if isinstance(obj, Node) and known is not None:
+            self._warn_of_node(known, obj)
         self.put(obj if known is None else merged(known, obj))
 
     def remove(self, obj: ClusterObject) -> None:
@@ -346,7 +348,8 @@ class ApiServer:
     def repair_node(self, name: str) -> None:
         """Give the node back to the schedulers, if it is down."""
         if (node := self.outages.down.pop(name, None)) is not None:
-            self.put(node)
+            self._put_node(node)  # it is no new node
+            self._end_request()
 
     def cordon_for_maintenance(self, name: str, *, is_on: bool) -> None:
         """Set or lift a cordon that no update of the node lifts. The node may be down."""
@@ -550,9 +553,11 @@ class ApiServer:
             self.eviction_effects.removals.pop(holder_of(obj), None)
         if isinstance(obj, _POD_OR_GROUP):
             self._note_pod_or_group(obj, is_in_core=known is not None)
-        elif isinstance(obj, Node) and known is None:
-            known = None if self.is_controller_acting else self.outages.down.get(obj.name)
-            obj = self._new_node(obj) if known is None else obj
+        elif isinstance(obj, Node):
+            if known is None and not self.is_controller_acting:
+                known = self.outages.down.get(obj.name)
+            self._warn_of_node(known, obj)
+            obj = self.assumed_claims.joining(obj, self.outages.down)
         if isinstance(obj, Pool):
             _check_pool(obj)
             self._start_autoscaler()
@@ -565,10 +570,13 @@ class ApiServer:
         else:
             self.lifecycle.put(obj)
 
-    def _new_node(self, node: Node) -> Node:
-        for text in slips_of_new_node(node, self._core.world.nodes, self.outages.down, now=self._core.now):
+    def _warn_of_node(self, known: ClusterObject | None, node: Node) -> None:
+        if isinstance(known, Node):
+            slips = slips_of_update(known, node)
+        else:
+            slips = slips_of_new_node(node, self._core.world.nodes, self.outages.down, now=self._core.now)
+        for text in slips:
             self.warn(text)
-        return self.assumed_claims.joining(node, self.outages.down)
 
     def _note_pod_or_group(self, obj: Pod | Group, *, is_in_core: bool) -> None:
         """Warn of the object's durations and its tree. If it is new, drop the GPU time of a job that had its name."""

@@ -41,11 +41,13 @@ class AssumedClaims(Controller):
         self._world.on_claims_changed.append(self._claims_changed)
         self.has_whole_input = False
         """Whether what follows is a change to the cluster, even if no time has passed."""
+        self._all_made_up = False
+        """True saves a look at every node. It holds until a real node or pool is applied."""
 
     # --- what to assume -----------------------------------------------------------------------------------------------
 
     def joining(self, node: Node, down: Mapping[str, Node]) -> Node:
-        """Return a new node, which counts as made up if a change adds it to made-up nodes.
+        """Return the node, which counts as made up if a change applies it to a cluster of made-up nodes.
 
         A node of the input itself shows that there is a cluster to export the volumes from.
         """
@@ -73,6 +75,7 @@ class AssumedClaims(Controller):
                 self._provide_for([obj])
         elif isinstance(obj, StorageClass | PersistentVolume | Node | Pool):
             is_made_up = are_made_up([obj.template if isinstance(obj, Pool) else obj])
+            self._all_made_up &= is_made_up
             if is_made_up and len(self._world.nodes) <= 1:  # pods may have come before the first node
                 self._provide_for(self._pods())
             elif not is_made_up and self._context.facts.get(_VOLUMES):
@@ -93,8 +96,11 @@ class AssumedClaims(Controller):
                     self._provide(claim)
 
     def _has_made_up_nodes(self, down: Iterable[Node] = ()) -> bool:
+        if self._all_made_up and self._world.nodes:
+            return all(MADE_UP in node.annotations for node in down)
         templates = (pool.template for pool in self._world.pools.values())
-        return are_made_up(chain(self._world.nodes.values(), templates, down))
+        self._all_made_up = are_made_up(chain(self._world.nodes.values(), templates, down))
+        return self._all_made_up
 
     def _claims_without_volume(self, pod: Pod) -> Iterator[PersistentVolumeClaim]:
         """Yield each claim of the pod whose class is missing, and a new claim for each one that is missing itself."""

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache, partial
-from itertools import groupby
+from itertools import filterfalse, groupby
 from typing import Any
 
 from gangsched.api import Engine, Source
@@ -30,8 +30,9 @@ from gangsched.traces.events import EventSource
 from gangsched.traces.plain_manifests import is_about_a_class
 from gangsched.traces.tables.trace import TableTrace
 from gangsched_framework.errors import GangschedError, InputError, did_you_mean
-from gangsched_framework.objects import DEFAULT_QUEUE, POOL_NAME, ClusterObject, Node, Pool
+from gangsched_framework.objects import DEFAULT_QUEUE, ClusterObject, Node, Pool
 from gangsched_framework.policies import ROOT_QUEUE
+from gangsched_framework.pool_nodes import POOL_NAME
 from gangsched_framework.speeds import models_of
 
 
@@ -109,8 +110,9 @@ class Changes:
         nodes, queues = {*world.nodes, *engine.api_server.outages.down}, dict(world.queues)
         engine.api_server.assumed_claims.has_whole_input = True
         yield
-        for name, node in world.nodes.items():
-            if name not in nodes and node.allocatable.pods and POOL_NAME not in node.labels:
+        for name in filterfalse(nodes.__contains__, world.nodes):
+            node = world.nodes[name]
+            if node.allocatable.pods and POOL_NAME not in node.labels:
                 self._added_nodes.setdefault(name, engine.now)
         self._queues |= {name: None for name, queue in world.queues.items() if queue is not queues.get(name)}
         for name in (ROOT_QUEUE, DEFAULT_QUEUE, *(queue.parent for queue in world.queues.values())):
@@ -162,7 +164,7 @@ class Changes:
     def _complete_nodes(self, engine: Engine) -> None:
         """Give new nodes what a replay of a job table adds to the nodes of ``--nodes``, since its jobs need that."""
         table = self._source
-        if not isinstance(table, TableTrace):
+        if not isinstance(table, TableTrace) or (not table.shares_gpus and table.kueue_requests is None):
             return
         for node in list(engine.core.world.nodes.values()):
             complete = with_shared_gpus(node) if table.shares_gpus else node

@@ -2,8 +2,9 @@
 
 import pytest
 
-from gangsched import GangschedError, engine_at
+from gangsched import Engine, GangschedError, engine_at
 from gangsched.replay import changes
+from gangsched_framework import speeds
 from tests.node_manifests import GPU_TAINT, STATUS, edit
 from tests.scheduler.replay.noted import noted
 from tests.scheduler.replay.traces import HEADER
@@ -80,6 +81,14 @@ def test_backfill_estimates_again_when_the_slow_node_goes():
     assert len(engine.bindings) == 2
 
 
+def test_backfill_does_not_sort_all_nodes_by_model_after_each_change(monkeypatch):
+    looks, models_of = [], speeds.models_of
+    monkeypatch.setattr(speeds, "models_of", lambda node: looks.append(node.name) or models_of(node))
+    at = {time: edit("node-2", unschedulable=True) for time in range(1, 6)}
+    run([job(0), job(0, gpus=32)], at, nodes="4x8gpu,model=A100", policy="easy", speed={"A100": 2})
+    assert looks.count("node-4") == 1
+
+
 def with_volume(name):
     spec = {
         "containers": [{"name": "c", "image": "i", "resources": {"limits": {"nvidia.com/gpu": 8}}}],
@@ -93,6 +102,8 @@ def test_a_change_of_made_up_nodes_keeps_the_assumed_volumes():
     assert run(trace, {0: change}).bindings["default/b"] == "extra"
     assert run([*trace, {"t": 9, "add": node("extra")}], None).bindings["default/b"] == "extra"
     assert engine_at(trace, 0, "1x8gpu", quiet=True).whatif(add=change).document()["starts"]
+    built = Engine().decoder.decode(node("node-1"))
+    assert run(trace, {0: [built, node("extra")]}).bindings["default/b"] == "extra"
 
 
 def queue(name, **spec):

@@ -66,6 +66,8 @@ class World:
     hypernodes: dict[str, HyperNode] = field(factory=dict)
     resource_quotas: dict[str, ResourceQuota] = field(factory=dict)
     pools: dict[str, Pool] = field(factory=dict, kw_only=True)
+    node_changes: int = field(default=0, init=False)
+    """Grows whenever a node is added, updated or deleted."""
     _assumed: dict[str, str] = field(factory=dict)  # key of a known pod whose binding is under way -> its node
     accounts: Accounts | None = None
     """What tenants and jobs hold and request. It is None until a plugin asks for it."""
@@ -362,11 +364,13 @@ class World:
 
     def add_node(self, node: Node) -> None:
         self.nodes[node.name] = node
+        self.node_changes += 1
         self._on_table(self.table.add_node, node)
         self._account_node(node.name)
 
     def update_node(self, old: Node, new: Node) -> None:
         self.nodes[new.name] = new
+        self.node_changes += 1
         self._on_table(self._update_node, new, zone_of(old) != zone_of(new))
         self._account_node(new.name)
 
@@ -375,6 +379,7 @@ class World:
 
     def delete_node(self, name: str) -> None:
         del self.nodes[name]
+        self.node_changes += 1
         self._on_table(self.table.remove_node, name)
         self._account_node(name)
 

@@ -50,7 +50,7 @@ def drain(api: ApiServer, node: str | Node | ClientObject) -> None:
     """Cordon the node and evict its pods."""
     known = named_node(api.jobs.core, "drain", node)
     with changing(api.jobs.core):
-        api.request(lambda: _warn_of_budgets(api, api.drain(known)))
+        api.request(lambda: _warn_of_budgets(api, api.drain(known, waits=False)))
 
 
 def _running_pods(api: ApiServer, call: str, target: Target) -> list[Pod]:

@@ -9,8 +9,8 @@ from typing import Literal
 from attrs import evolve
 
 from gangsched.manifests.objects.pools import HOSTNAME
-from gangsched_framework.objects import POOL_NAME as POOL_NAME
 from gangsched_framework.objects import Node, Pool
+from gangsched_framework.pool_nodes import POOL_NAME as POOL_NAME
 
 
 def pool_of(node: Node, pools: Mapping[str, Pool]) -> str:

@@ -7,10 +7,10 @@ from collections.abc import Container, Iterator, Mapping
 from attrs import evolve
 
 from gangsched.host.outages import without_maintenance
-from gangsched.manifests.reading.own_annotations import MADE_UP
 from gangsched_framework.errors import did_you_mean
 from gangsched_framework.node_edits import NEVER_APPLIED, LastApplied, NodeEdit
-from gangsched_framework.objects import POOL_NAME, Node
+from gangsched_framework.objects import Node
+from gangsched_framework.pool_nodes import POOL_NAME
 from gangsched_framework.resources import NOTHING
 from gangsched_framework.uids import is_server_uid
 
@@ -27,11 +27,9 @@ def updated_node(current: Node, new: Node) -> Node:
     current = without_maintenance(current)
     if new.as_edit is not None and not has_status(new):
         new = _edited(current, new, new.as_edit)
-    elif new.last_applied is None:
+    elif new.last_applied is None and not is_server_uid(new.uid):
         added = _added_to(_as_it_came(current), new)
         new = evolve(new, last_applied=evolve(added, first_labels=added.labels))
-    if MADE_UP in current.annotations:
-        new = evolve(new, annotations={**new.annotations, MADE_UP: "true"})
     if not has_status(new):
         new = evolve(
             new,
@@ -95,6 +93,15 @@ def _added_to(old: Node, new: Node) -> LastApplied:
 
 def _without(entries: Mapping[str, str], keys: Container[str]) -> dict[str, str]:
     return {key: value for key, value in entries.items() if key not in keys}
+
+
+def slips_of_update(current: Node, new: Node) -> Iterator[str]:
+    """Yield a warning if a built node looks like an edit. It is none, since it cannot say which fields it omits."""
+    if new.as_edit is None and new.last_applied is None and not has_status(new) and has_status(current):
+        yield (
+            f"the Python object for the node {new.name} has no capacity, but it replaces that node, with its labels "
+            "and taints; to edit a node, give a manifest without a status"
+        )
 
 
 def slips_of_new_node(node: Node, *others: Mapping[str, Node], now: int) -> Iterator[str]:

@@ -269,9 +269,8 @@ class Clock:
             self._interrupt(work)
         if not (work.done or work.setup):
             return pod
-        setup, speeds = work.setup, self._core.speeds
-        nodes, pools = self._core.world.nodes.values(), self._core.world.pools.values()
-        if setup and speeds and (by_speed := speeds.among(nodes, pools).slowest_first(pod)):
+        setup = work.setup
+        if setup and self._core.speeds and (by_speed := self._core.present_speeds.slowest_first(pod)):
             setup = int(setup * by_speed[0][0])  # plugins divide the sum by the speed, but no node shortens a restart
         root = None if work.root is None else self._forest.group(work.root)
         times = {DURATION: work.duration, TIME_LIMIT: work.members[pod.key]}

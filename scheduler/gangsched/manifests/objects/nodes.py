@@ -44,8 +44,8 @@ def read_node(context: Context, manifest: Raw, meta: Metadata) -> Node:
         field = "capacity"
     round_up = context.defaults.api_defaulting
     amounts = part(status, field, lambda raw: _amounts(tuple(raw.items()), round_up)) or ()
-    # A server reports all of a node's labels, so its object is no edit even if the status was cut off.
-    is_reported = bool(meta.labels) and is_from_server(manifest)
+    # A server reports the whole node, so its object is no edit even if the status is empty or was cut off.
+    is_reported = is_from_server(manifest) and (bool(meta.labels) or manifest.get("status") is not None)
     return Node(
         name=meta.name,
         uid=meta.uid,

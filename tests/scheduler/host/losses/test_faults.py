@@ -157,6 +157,14 @@ def test_why_tells_what_happened(call, cause):
 # --- drains -----------------------------------------------------------------------------------------------------------
 
 
+def test_a_drain_leaves_a_terminating_pod_to_end_in_its_own_time():
+    engine = running(job(), size=2)
+    pod = evolve(next(iter(engine.cluster.pods.values())), deletion_timestamp=1)
+    engine.apply(pod)
+    engine.drain(pod.node_name)
+    assert uids(engine).get(pod.key) == pod.uid
+
+
 def test_a_drained_node_takes_no_pod_until_it_is_applied_again():
     engine = running(job(), size=2)
     engine.drain("node/n0")

@@ -6,7 +6,10 @@ from attrs import evolve
 from gangsched import Engine, engine_at
 from gangsched.replay.nodes import nodes_of
 from gangsched_framework.objects import Pool
+from gangsched_framework.testing import make_node
 from tests.node_manifests import GPU_TAINT, REPAIR, STATUS, edit
+from tests.scheduler.replay.noted import noted
+from tests.scheduler.replay.traces import HEADER
 
 
 def whole(**meta):
@@ -102,3 +105,36 @@ def test_an_edit_of_an_unknown_node_names_the_nearest():
     assert engine.warnings == [
         'there is no node node-1 to edit, so its manifest adds a node without any capacity; did you mean "node-01"?'
     ]
+
+
+def test_a_servers_node_is_no_edit_even_before_its_kubelet_has_reported():
+    def reported(version, **spec):
+        return edit(meta={"uid": "4f2a", "resourceVersion": version}, **spec) | {"status": {}}
+
+    first, second, notes = reported("1", taints=[REPAIR]), reported("2"), []
+    recording = [HEADER, {"t": 1, "add": first}, {"t": 2, "update": second}]
+    for engine in (engine_with(first, second), engine_at(recording, 3, on_note=notes.append)):
+        assert (engine.core.node("n-1").taints, engine.warnings) == ((), [])
+    assert not any("edit" in text for text in notes)
+
+
+def test_an_edit_keeps_what_a_server_has_added_later():
+    engine = engine_with(whole(uid="4f2a"), whole(uid="4f2a") | {"spec": {"taints": [REPAIR]}})
+    assert after(engine, edit(unschedulable=True)) == ({"rack": "a"}, ["repair"])
+
+
+def test_a_built_node_that_looks_like_an_edit_is_named():
+    engine, cordon = engine_with(whole()), make_node("n-1").unschedulable().obj()
+    engine.apply(evolve(engine.core.node("n-1"), unschedulable=True))
+    assert engine.warnings == []
+    engine.apply(cordon)
+    for told in (engine, noted([HEADER, {"t": 0, "add": whole()}, {"t": 1, "update": cordon}])):
+        assert sum("to edit a node, give a manifest" in text for text in told.warnings) == 1
+
+
+def test_a_real_node_beside_made_up_ones_stays_real_after_its_repair():
+    engine = engine_with(nodes_of("1x8gpu"), whole())
+    engine.api_server.fail_node(engine.core.node("n-1"))
+    engine.run_until("5s")
+    engine.api_server.repair_node("n-1")
+    assert engine.core.node("n-1").annotations == {}
