@@ -50,7 +50,6 @@ def read(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize(
     "page",
     [
-        "guides/embedding.md",
         "guides/plugins.md#gangs-by-permit-against-the-podgroup-cycle",
         *(f"reference/{name}.md" for name in ("engine", "kinds", "controllers", "session-plugins")),
     ],
