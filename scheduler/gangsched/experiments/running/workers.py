@@ -15,6 +15,7 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
 from multiprocessing.connection import Connection, wait
+from multiprocessing.reduction import ForkingPickler
 from typing import Any, TypeVar
 
 from gangsched.extras import missing_extra
@@ -96,8 +97,19 @@ class _Task(tuple[Any, ...]):
         try:
             import cloudpickle  # type: ignore[import-untyped]
         except ImportError:
-            return tuple, (tuple(self),)
+            return _load_plain_task, (bytes(ForkingPickler.dumps(tuple(self))),)
         return pickle.loads, (cloudpickle.dumps(tuple(self)),)
+
+
+def _load_plain_task(pickled: bytes) -> Any:
+    """Return a task's arguments, or the error to report if the worker cannot import a class or function among them.
+
+    The worker has read all bytes by now. If it ended in the middle of a large task, ``Process.start`` would hang.
+    """
+    try:
+        return pickle.loads(pickled)
+    except (AttributeError, ImportError) as problem:
+        return missing_extra(f"a class or function that a worker process cannot import ({problem})", "sweep")
 
 
 def _receive(receiver: Any, process: multiprocessing.Process) -> Any:
@@ -112,11 +124,11 @@ def _receive(receiver: Any, process: multiprocessing.Process) -> Any:
     return outcome
 
 
-def _serve(sender: Connection, function: Callable[..., object], task: tuple[Any, ...]) -> None:
+def _serve(sender: Connection, function: Callable[..., object], task: tuple[Any, ...] | GangschedError) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C
     threading.Thread(target=_exit_with_parent, daemon=True).start()
     with calm_collector():
-        sender.send(_attempt(function, *task))
+        sender.send(task if isinstance(task, GangschedError) else _attempt(function, *task))
 
 
 def _exit_with_parent() -> None:

@@ -108,6 +108,29 @@ def test_a_script_without_a_guard_gets_one_error_that_names_it(call, method):
     assert 'if __name__ == "__main__":' in done.stderr.splitlines()[-1]
 
 
+CLASS_THAT_WORKERS_LACK = """
+import sys
+import gangsched
+
+if __name__ == "__main__":
+    class Pack:  # as in a notebook
+        def score(self, state, pod, node):
+            return 1
+
+    sys.modules["cloudpickle"] = None
+    jobs = [dict(submit=at, duration=1, gpus=1) for at in range(30_000)]  # more than a pipe holds
+    gangsched.compare(jobs, policies=["fifo", "drf"], plugins=[Pack], processes=2)
+"""
+
+
+@pytest.mark.slow
+def test_a_class_that_workers_cannot_import_gets_one_error_that_names_the_extra():
+    done = as_script(CLASS_THAT_WORKERS_LACK, "spawn")
+    assert (done.returncode, done.stderr.count("Traceback")) == (1, 1)
+    assert "'Pack'" in done.stderr.splitlines()[-1]
+    assert 'needs the "sweep" extra' in done.stderr
+
+
 @pytest.mark.slow
 def test_the_sweep_of_the_manual_works_where_workers_are_spawned():
     example = blocks("docs/reference/comparisons.md#sweeps", "python")[0]
