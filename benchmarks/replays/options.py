@@ -3,7 +3,8 @@
     python -m benchmarks.replays.options [--rounds 3] [--trace FILE [--nodes NODES]] [CASE ...]
 
 A CASE may be a glob, such as 'causes-*'. Each figure is the median ratio of pairs of replays, without start-up. The
-mean waits show whether both replays have the same load. A goal is the highest ratio that we accept.
+mean waits show whether both replays have the same load. A goal is the highest ratio that we accept. On a shared
+machine, one pair is too noisy to judge a goal by.
 
 Most cases replay jobs of the Philly example on 32 nodes of 8 GPUs. The cases policy-* take --trace in their place.
 """
@@ -44,13 +45,18 @@ class Cost(NamedTuple):
 
 
 def policies(trace: str | None, nodes: str | None) -> Iterator[Case]:
-    """Compare each preset with fifo, all on the engine."""
+    """Compare each preset with fifo, and three with easy, all on the engine. The goal for those is set on KTH-SP2."""
     jobs = dict(trace=trace, nodes=nodes) if trace else dict(trace=philly(2000), nodes=nodes or "32x8gpu")
     base = dict(jobs, policy="fifo", full_engine=True)
     for policy in POLICIES:
         if policy != "fifo":
             yield Case(f"policy-{policy}", base, dict(policy=policy))
     yield Case("policy-proportion-backoff", base, dict(policy="proportion", retry="backoff"))
+    for policy in ("conservative", "srtf", "fairshare"):
+        change = dict(policy=policy)
+        if policy == "fairshare" and ".swf" in (trace or ""):
+            change["columns"] = "queue=user"  # KTH-SP2 has no queues
+        yield Case(f"policy-easy-to-{policy}", dict(base, policy="easy"), change, 3)
 
 
 def features() -> Iterator[Case]:

@@ -1,4 +1,4 @@
-"""CPU time of event traces with gangs and trees, and of an embedded engine under bursts.
+"""CPU time of event traces with gangs, trees and Jobs, and of an embedded engine under bursts.
 
     python -m benchmarks.replays.trace_shapes [SHAPE...]
 
@@ -88,6 +88,22 @@ def _job(name: str, gangs: Sequence[tuple[int, Manifest]], priority: str, second
             yield _manifest("v1", "Pod", f"{leaf}-{index}", {"gangsched.dev/duration": f"{seconds}s"}, spec=spec)
 
 
+def batch_trace(jobs: int) -> Iterator[Manifest]:
+    """Yield a trace of Jobs with one to four pods. A third are gangs, and they keep 512 GPUs about two thirds full."""
+    draw = Random(1)
+    yield {"gangsched_trace": 1}
+    for number in range(jobs):
+        pods = draw.choice((1, 1, 2, 4))
+        container = {"name": "main", "image": "app", "resources": {"limits": {GPU: draw.choice((1, 4))}}}
+        template = {
+            "metadata": {"annotations": {"gangsched.dev/duration": f"{draw.randrange(60, 4000)}s"}},
+            "spec": {"containers": [container], "restartPolicy": "Never"},
+        }
+        gang = {"scheduling": {"schedulingPolicy": {"gang": {}}}} if number % 3 == 0 else {}
+        spec = {"parallelism": pods, "completions": pods, "template": template, **gang}
+        yield {"t": 30 * number, "add": _manifest("batch/v1", "Job", f"job-{number}", {}, spec=spec)}
+
+
 def _manifest(version: str, kind: str, name: str, annotations: Manifest, **parts: Any) -> Manifest:
     return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "annotations": annotations}, **parts}
 
@@ -164,6 +180,7 @@ SHAPES: dict[str, tuple[int, Callable[[int], float]]] = {
         400,
         lambda jobs: _replayed(tree_trace(jobs, 16, widths=(1,), sizes=(1,), milli_cpus=range(1000, 12000), gap=2)),
     ),
+    "batch_jobs": (10_000, lambda jobs: _replayed(batch_trace(jobs), nodes="64x8gpu")),
     "one_by_one": (1500, one_by_one),
     "permits": (1000, permits),
     "wide_tree": (2000, wide_tree),

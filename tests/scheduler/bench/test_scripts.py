@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.replays.trace_shapes import batch_trace
+from gangsched import replay_trace
 from gangsched.bench.cases import CASES
 from tests.docs.pages import ROOT
 
@@ -42,6 +44,12 @@ def test_every_pair_of_replays_runs_on_a_few_jobs():
     few = {"trace": options.philly(5)}
     for case in options.cases():
         assert " times" in options.measure(case._replace(base=case.base | few, change=case.change | few), rounds=1)
+
+
+@pytest.mark.slow
+def test_the_trace_of_batch_jobs_runs_each_job():
+    replay = replay_trace(list(batch_trace(6)), "64x8gpu", quiet=True)
+    assert {job["finished"] is not None for job in replay.jobs} == {True}
 
 
 @pytest.mark.slow
