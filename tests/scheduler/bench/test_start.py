@@ -105,8 +105,8 @@ def test_the_limit_stops_a_function(gangsched_benchmark):
         ([URGENT], {"start": "moment.json"}, "found a str"),
     ],
 )
-def test_what_cannot_apply_is_refused(gangsched_benchmark, benchmark, sources, options, error):
-    benchmark.skipped = True
+@pytest.mark.filterwarnings("ignore:Benchmark fixture was not used")
+def test_what_cannot_apply_is_refused(gangsched_benchmark, sources, options, error):
     with pytest.raises(GangschedError, match=error):
         gangsched_benchmark(*sources, **{"start": busy(), **options})
 

@@ -64,7 +64,7 @@ def tree(queue, gpus):
 
 
 @pytest.mark.quick(every=1)
-@pytest.mark.parametrize("order", permutations([("CompositePodGroup", "t"), ("PodGroup", "g"), ("Pod", "a")]))
+@pytest.mark.parametrize("order", [*permutations([("CompositePodGroup", "t"), ("PodGroup", "g"), ("Pod", "a")])])
 @pytest.mark.parametrize("step", [1, -1], ids=["root first", "pod first"])
 def test_a_cancelled_tree_keeps_its_queue(order, step):
     events = *at(0, *tree("first", 9)), *(delete(100, *each) for each in order), *at(100, *tree("second", 1)[::step])
