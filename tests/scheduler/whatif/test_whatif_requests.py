@@ -54,8 +54,9 @@ def test_a_drain_says_that_it_does_not_know_the_job(file):
 def test_a_terminating_pod_uses_up_no_retry(file):
     owner, leaving, staying = running_job(backoffLimit=0)
     leaving["metadata"]["deletionTimestamp"] = leaving["metadata"]["creationTimestamp"]
-    result = gangsched_json("whatif", "-f", file(node(), node("m"), owner, leaving, staying), "--drain", "n")
-    assert [(each["bound"], "fails" in each) for each in result["evicted"]] == [(1, False)]
+    dump = file(node(), node("m"), owner, leaving, staying)
+    result = gangsched_json("whatif", "-f", dump, "--drain", "n", "--fail-on", "failed")
+    assert result["evicted"] == []
 
 
 def test_nothing_is_admitted_before_the_change(file, tmp_path):

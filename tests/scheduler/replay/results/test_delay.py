@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import compare, replay_trace
+from gangsched.replay.results.text import replay_text
 from gangsched_framework.durations import DURATION
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update
 
@@ -111,8 +112,10 @@ def test_a_column_of_the_trace_keeps_the_name_delay():
 def test_a_service_below_full_size_does_not_read_as_undisturbed():
     replay = played(*gang(1, 8), LAST, causes=True, queues=[])
     rows = [" ".join(line.split()) for line in str(replay).splitlines()]
-    at = rows.index("delay 50s 0s 1m 40s 1m 40s 1m 40s")
-    assert rows[at + 1 : at + 4] == [
+    assert "delay (below full size) 50s 0s 1m 40s 1m 40s 1m 40s" in rows
+    wide = [" ".join(line.split()) for line in replay_text(replay.figures, wide=True).splitlines()]
+    at = wide.index("delay 50s 0s 1m 40s 1m 40s 1m 40s")
+    assert wide[at + 1 : at + 4] == [
         "queued 0s 0s 0s 0s 0s",
         "below full size 50s 0s 1m 40s 1m 40s 1m 40s",
         "redone 0s 0s 0s 0s 0s",
