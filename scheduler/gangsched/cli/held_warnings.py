@@ -10,7 +10,8 @@ import click
 from gangsched.api import Engine
 from gangsched.cli.inputs import warn
 
-_COUNT = re.compile(r" \(\d+ more\)$")
+_OF_OBJECT = re.compile(r"(?:.*?: )?(?P<label>[A-Z]\w*/\S+): (?P<rule>.*?)(?: \((?P<others>\d+) more\))?")
+"""A warning such as ``FILE: KIND/NAME: RULE (2 more)``. Its caveat has neither the file nor the count."""
 
 
 class HeldWarnings:
@@ -43,6 +44,10 @@ def _has_serving_workload(engine: Engine) -> bool:
 
 
 def _is_among(warning: str, caveats: str) -> bool:
-    """Whether a caveat says the same. Only a warning begins with its file, and ends with a count of similar objects."""
-    text = _COUNT.sub("", warning)
-    return (text.partition(": ")[2] or text) in caveats
+    """Whether the caveats say the same, of as many objects. An answer about one job says nothing of the others."""
+    match = _OF_OBJECT.fullmatch(warning)
+    if match is None:
+        return warning in caveats
+    *texts_before_rule, _ = caveats.split(f": {match['rule']}")
+    labels = {label for text in texts_before_rule for label in text.rpartition(". ")[2].split(", ")}
+    return match["label"] in labels and len(labels) > int(match["others"] or 0)
