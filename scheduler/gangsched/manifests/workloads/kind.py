@@ -124,7 +124,7 @@ class WorkloadKind(KindPlugin):
     """The kind of the workloads that own its pods, if their marks lead back to it. See ``parent_name``."""
     regroups_dump: bool = False
     """Whether dumps lack its groups and its ``child_kind``, so that the reader passes its pods to ``regrouped``."""
-    member_annotation: str = ""
+    _member_annotation: str = ""
     """The annotation that the reader gives each pod that it has read together with its workload, and so grouped."""
     scaled_through: tuple[str, ...] = ()
     """The kinds of the other objects through which a cluster scales it. They are not read."""

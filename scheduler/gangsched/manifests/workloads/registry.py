@@ -39,7 +39,7 @@ class WorkloadKinds:
         self.of_users = [each for each in self if each.is_users]
         self.regrouping = {each.child_kind: each for each in self if each.regroups_dump}
         """The kinds that give their dumped pods groups, by the kind of those pods' owner."""
-        self._member_annotations = {each.member_annotation for each in self if each.member_annotation}
+        self._member_annotations = {each._member_annotation for each in self if each._member_annotation}
         self._by_role_label = {each.role_label: each for each in self if each.role_label and not each.is_users}
 
     def __iter__(self) -> Iterator[WorkloadKind]:

@@ -307,6 +307,12 @@ def test_a_mistake_in_the_class_is_named(members, message):
         Engine(plugins=[type("Mine", (Render,), members)])
 
 
+@pytest.mark.parametrize("name", ["member_annotation", "member_annotations"])
+def test_an_internal_setting_takes_no_name_from_a_users_class(name):
+    mine = type("Mine", (Render,), {name: {"example.com/team": "film"}})
+    assert len(engine_with(render(workers=3), plugins=[mine]).cluster.pods) == 3
+
+
 def test_it_may_replace_a_built_in_kind():
     mine = type("Mine", (Render,), {"api": "ray.io/v1", "kind": "RayJob"})
     engine = engine_with({**render(workers=3), "apiVersion": "ray.io/v1", "kind": "RayJob"}, plugins=[mine])

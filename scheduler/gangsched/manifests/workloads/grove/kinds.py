@@ -39,7 +39,7 @@ _IMMUTABLE = {"minAvailable", "schedulerName", "topologyConstraint", "clusterTop
 class _OnGrove(WorkloadKind):
     is_service = True
     role_label = CLIQUE
-    member_annotation = CLIQUE_MINIMUM
+    _member_annotation = CLIQUE_MINIMUM
     new_template = "rolls out"
     referenced_kinds = (BINDING,)
     read_labels = (KAI_QUEUE, "kai.scheduler/subgroup-name", "kai.scheduler/skip-podgrouper", "pod-group-name")
