@@ -6,7 +6,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched.host.user_controllers.contract import Controller
-from gangsched_framework.errors import PluginError
+from gangsched_framework.errors import GangschedError, PluginError
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 
 
@@ -29,6 +29,22 @@ def test_an_exception_of_a_listener_of_events_or_of_a_generator_is_harmless(engi
             call()
     engine.run()
     assert len(engine.bindings) == 3
+
+
+def test_an_interrupt_is_harmless_only_to_the_engine_whose_callback_it_hit(engine):
+    def interrupt():
+        raise KeyboardInterrupt
+
+    class TriesAnotherEngine(Controller):
+        def reconcile(self, client):
+            engine.run_until(0, interrupt)
+
+    outer = Engine(plugins=[TriesAnotherEngine])
+    with pytest.raises(KeyboardInterrupt):
+        outer.apply(make_pod("p").obj()), outer.run()
+    with pytest.raises(GangschedError, match="failed earlier"):
+        outer.fork()
+    assert len(engine.run()) == 3
 
 
 def test_the_clock_stays_where_a_listener_has_advanced_it(engine):

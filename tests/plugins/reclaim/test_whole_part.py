@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.plugins.queue_sort.elastic import by_job, gang, node, queue, replicas, victims
+from tests.plugins.queue_sort.elastic import by_job, composite, gang, node, queue, replicas, victims
 from tests.plugins.reclaim.borrowers import POLICIES, owned, reclaim, single, stop_slowly
 
 SECOND = 10**9
@@ -59,6 +59,14 @@ def test_a_tree_leaves_a_rival_the_optional_pods_that_half_a_child_would_take():
     engine.apply(replicas("x", "b", 4), gang("y", "b", 4, 4))
     assert victims(engine.run()) == {"elastic": 3}
     assert (by_job(engine.bindings)["x"], by_job(engine.bindings)["y"]) == (2, 4)
+
+
+def test_a_running_child_evicts_at_once_for_fewer_pods_than_its_minimum():
+    child, *pods = gang("x-r0", "b", 8, 5)
+    cluster = [node("n0", 16), queue("a"), queue("b")]
+    engine, _ = reclaim([*cluster, *composite("x", "b", 1), child, *pods[:5], *gang("old", "a", 11, 1)])
+    engine.apply(pods[5:])
+    assert victims([engine.step()]) == {"old": 3}
 
 
 def test_a_rival_that_cannot_use_its_part_costs_only_one_more_grace_period():

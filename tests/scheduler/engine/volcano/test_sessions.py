@@ -58,6 +58,14 @@ def test_an_sla_deadline_calls_for_a_session():
     assert engine.core.pod(pod.key).status.start_time == 60 * SECOND
 
 
+def test_an_sla_time_outside_gos_grammar_is_no_deadline():
+    group, pod = job("j", min_resources=amounts(cpu=99))
+    group = evolve(group, annotations={**group.annotations, "sla-waiting-time": "1min"})
+    engine = cluster(conf("enqueue, allocate", "sla", "gang overcommit"), group, pod)
+    engine.run_until(600 * SECOND)
+    assert not engine.bindings
+
+
 def holds(cpus, phase, reserved, minimum=None):
     return job("old", cpus, minimum, node="n", phase=phase, min_resources=reserved and amounts(cpu=reserved))
 

@@ -5,6 +5,8 @@ import json
 import pytest
 
 from gangsched import compare, replay_trace, sweep
+from gangsched.experiments.judging.figures import Figures, Measured
+from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.report.effect_chart import mark_of
 from gangsched_framework.testing import make_node
 from tests.pool_manifests import job
@@ -40,6 +42,16 @@ def test_a_run_with_other_jobs_meets_only_fixed_goals(policies):
     result = compare(ROWS, "1x8gpu", policies=policies, require=["queued_mean<=9x", "queued_mean<=1h"])
     assert [goal["met"] for goal in result.goals] == [False, True]
     assert "cannot be compared" in result.finding["sentences"][0]
+
+
+@pytest.mark.parametrize(("added", "best"), [((), 1), (("Job/default/tune",), None)])
+def test_a_run_with_added_jobs_is_never_clearly_the_best(added, best):
+    def run(mean, added=()):
+        on_each_day = {"queued_mean": dict.fromkeys(range(3), mean)}
+        return Figures(Measured({"never_placed": 0, "queued_mean": mean}, 0, on_each_day, added=added), {}, 3)
+
+    runs = [run(600), run(60, added)]
+    assert Outcome("ab", runs, [[each] * 2 for each in runs], None, ()).best("queued_mean") == best
 
 
 def test_a_queue_without_added_jobs_is_still_judged():

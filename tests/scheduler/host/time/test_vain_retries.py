@@ -109,6 +109,14 @@ def test_no_warning_comes_if_idle_would_not_help(few, options, recwarn):
     assert not recwarn
 
 
+def test_short_steps_of_the_clock_do_not_add_up(few, recwarn):
+    engine = backlog()
+    for seconds in range(10, 100, 10):
+        engine.run_until(timedelta(seconds=seconds))
+    assert engine.queue_state().backoff[0].attempts > vain_retries.MANY_RETRIES + 1
+    assert not recwarn
+
+
 def test_short_calls_do_not_add_up_and_the_warning_as_an_error_is_harmless(few):
     engine = backlog()
     with warnings.catch_warnings(action="error"):
