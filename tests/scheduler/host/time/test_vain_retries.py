@@ -2,6 +2,7 @@
 
 import warnings
 from datetime import timedelta
+from unittest.mock import Mock
 
 import pytest
 
@@ -45,7 +46,9 @@ class OwnController(Controller):
     def reconcile(self, client): ...
 
 
-@pytest.mark.parametrize("options", [{}, plugin("filter", stateless=True)])
+@pytest.mark.parametrize(
+    "options", [{}, plugin("filter", stateless=True), plugin("pre_enqueue", pre_enqueue_scope="pod")]
+)
 def test_an_unwatched_engine_skips(options):
     assert skips(backlog(**options))
 
@@ -59,6 +62,11 @@ def test_an_unwatched_engine_skips(options):
         {"plugins": [OwnController]},
         plugin("filter"),
         plugin("permit"),
+        plugin("pre_enqueue"),
+        plugin("pre_enqueue", "permit", pre_enqueue_scope="pod"),
+        plugin(post_bind=lambda _self, _pod, _node_name: None),
+        plugin("reserve", "unreserve", reserves_always=True),
+        plugin("filter", events_to_register=lambda _self: [], stateless=True),
         plugin("filter", pre_filter=lambda *_: (None, None), stateless=True),
         plugin(sort_key=lambda _self, _entity: (0,)),
     ],
@@ -74,6 +82,12 @@ def test_so_does_a_callback(name):
         getattr(engine, name).append(lambda _: None)
     else:
         setattr(engine.host, name, lambda _: None)
+    assert not skips(engine)
+
+
+def test_so_does_a_wrapper_that_reads_the_decisions():
+    engine = backlog()
+    engine.host.carry_out = Mock(wraps=engine.host.carry_out)
     assert not skips(engine)
 
 
