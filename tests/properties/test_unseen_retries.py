@@ -7,11 +7,12 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine
+from gangsched.engine.inspection import Inspector
 from gangsched_framework.api import unschedulable, wait
 from gangsched_framework.durations import SECOND
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod_group, make_pods
 from tests import kueue_manifests
-from tests.budget import in_ci, seeds
+from tests.budget import seeds
 from tests.pool_manifests import pool
 from tests.properties.routes.story import VOLCANO_API, manifest
 
@@ -23,6 +24,13 @@ class AvoidsN0:
 
     def filter(self, state, pod, node):
         return unschedulable("not here") if node.name == "n0" and pod.priority else None
+
+
+class GatesOneJob:
+    pre_enqueue_scope = "pod"
+
+    def pre_enqueue(self, pod):
+        return unschedulable("held") if pod.name.startswith("j21") else None
 
 
 class CountsCalls:
@@ -63,6 +71,7 @@ OPTIONS = {
     "reclaim": {"policy": "drf", "retry": "backoff", "config": enabling("Reclaim")},
     "past use": {"policy": "fairshare", "retry": "backoff"},
     "stateless": {"plugins": [AvoidsN0]},
+    "gate": {"plugins": [GatesOneJob]},
     "counting": {"plugins": [CountsCalls]},
     "permit": {"plugins": [WaitsAtFirst]},
 }
@@ -128,10 +137,15 @@ def seen(engine, *, idle):
     }
 
 
-def play(kind, seed, folder, *, idle, is_watched):
-    """Yield what a user sees after each call."""
+def counted(engine, cycles):
+    Inspector(engine.core).before_each_cycle(cycles.append)
+    return engine
+
+
+def play(kind, seed, folder, cycles, *, idle, is_watched):
+    """Yield what a user sees after each call. ``cycles`` collects the cycles that really run."""
     rng, options = random.Random(f"{kind} {seed}"), OPTIONS[kind]
-    engine = Engine(finish_by_duration=True, idle=idle, on_warning=lambda _: None, **options)
+    engine = counted(Engine(finish_by_duration=True, idle=idle, on_warning=lambda _: None, **options), cycles)
     engine.apply(cluster(kind))
     for turn in range(3):
         engine.on_report[:] = [lambda _: None] if is_watched else []
@@ -145,10 +159,10 @@ def play(kind, seed, folder, *, idle, is_watched):
         yield seen(engine, idle=idle)
         match rng.randrange(6):
             case 0:
-                engine = engine.fork()
+                engine = counted(engine.fork(), cycles)
             case 1:
                 engine.save(folder / "saved")
-                engine = Engine.load(folder / "saved", plugins=options.get("plugins", ()))
+                engine = counted(Engine.load(folder / "saved", plugins=options.get("plugins", ())), cycles)
             case 2:
                 engine.apply(evolve(node(rng.randrange(4)), unschedulable=rng.random() < 0.5))
             case 3 if engine.bindings:
@@ -162,17 +176,18 @@ def play(kind, seed, folder, *, idle, is_watched):
         yield {"starts": starts, **seen(engine, idle=idle)}
 
 
-CASES = [
-    ("drf", False),
-    *(in_ci(kind, False) for kind in OPTIONS if kind != "drf"),
-    *(in_ci(kind, True) for kind in OPTIONS if kind not in ("counting", "permit")),  # those two watch in any case
-]
+ALWAYS_WATCHED = ("counting", "permit")
+CASES = [(kind, idle) for kind in OPTIONS for idle in (False, True) if not (idle and kind in ALWAYS_WATCHED)]
 
 
-@pytest.mark.parametrize("seed", seeds(1, 20))
+@pytest.mark.quick(every=len(CASES), seeds=[0])
+@pytest.mark.parametrize("seed", seeds(2, 20))
 @pytest.mark.parametrize(("kind", "idle"), CASES)
 def test_an_unwatched_engine_equals_a_watched_one_after_every_call(kind, idle, seed, tmp_path):
-    plays = (play(kind, seed, tmp_path, idle=idle, is_watched=each) for each in (True, False))
+    cycles = {True: [], False: []}
+    plays = (play(kind, seed, tmp_path, ran, idle=idle, is_watched=each) for each, ran in cycles.items())
     for call, (watched, unwatched) in enumerate(zip(*plays, strict=True)):
         for part in watched:
             assert unwatched[part] == watched[part], (call, part)
+    if seed == 0 and not idle:  # another story may have nothing to skip
+        assert (len(cycles[False]) < len(cycles[True])) == (kind not in ALWAYS_WATCHED)
