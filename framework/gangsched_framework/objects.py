@@ -166,7 +166,7 @@ class Pod(_PodFields):
 
     def condition(self, kind: str) -> Condition | None:
         """Return the pod's condition of type ``kind``, or None."""
-        return next((c for c in self.status.conditions if c.type == kind), None)
+        return _condition_of_type(self.status.conditions, kind)
 
     def with_condition(self, condition: Condition) -> Pod:
         """Return a copy of this pod in which ``condition`` replaces the condition of the same type."""
@@ -204,6 +204,13 @@ class Pod(_PodFields):
     def with_status(self, status: PodStatus) -> Pod:
         """Return a copy of this pod with another status."""
         return self.bound_to(self.node_name, status)
+
+
+def _condition_of_type(conditions: tuple[Condition, ...], kind: str) -> Condition | None:
+    for each in conditions:  # each retry asks this for each pod, and a generator takes longer
+        if each.type == kind:
+            return each
+    return None
 
 
 def replace_condition(conditions: tuple[Condition, ...], new: Condition) -> tuple[Condition, ...]:
@@ -379,7 +386,7 @@ class _Group:
         return EntityKey.of(COMPOSITE_POD_GROUP, self.namespace, self.parent_name) if self.parent_name else None
 
     def condition(self, kind: str) -> Condition | None:
-        return next((c for c in self.conditions if c.type == kind), None)
+        return _condition_of_type(self.conditions, kind)
 
     def with_condition(self, condition: Condition) -> Self:
         """Return a copy of this group in which ``condition`` replaces the condition of the same type."""

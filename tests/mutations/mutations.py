@@ -771,8 +771,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "model/conditions",
         "the transition time moves with the message",
-        "if old.status == new.status else new",
-        "if False else new",
+        "old.last_transition_time",
+        "new.last_transition_time",
     ),
     # --- columns ----------------------------------------------------------------------------------------------------
     _engine(

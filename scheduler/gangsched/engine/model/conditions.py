@@ -45,8 +45,8 @@ def group_condition(group: Group, status: Status, now: int) -> Condition | None:
 
 def _changed(old: Condition | None, new: Condition) -> Condition | None:
     """The condition to write, or None if it equals ``old``. The transition time moves only when the status changes."""
-    if old is None:
+    if old is None or old.status != new.status:
         return new
-    at = old.last_transition_time if old.status == new.status else new.last_transition_time
-    kept = Condition(new.type, new.status, new.reason, new.message, at, new.observed_generation)
-    return None if kept == old else kept
+    if old.message == new.message and old.reason == new.reason and old.observed_generation == new.observed_generation:
+        return None
+    return Condition(new.type, new.status, new.reason, new.message, old.last_transition_time, new.observed_generation)
