@@ -102,6 +102,10 @@ def test_a_change_of_made_up_nodes_keeps_the_assumed_volumes():
     assert run(trace, {0: change}).bindings["default/b"] == "extra"
     assert run([*trace, {"t": 9, "add": node("extra")}], None).bindings["default/b"] == "extra"
     assert engine_at(trace, 0, "1x8gpu", quiet=True).whatif(add=change).document()["starts"]
+    at_start = engine_at(trace, 0, "1x8gpu", quiet=True)
+    at_start.apply(change)
+    at_start.run()
+    assert at_start.bindings["default/b"] == "extra"
     built = Engine().decoder.decode(node("node-1"))
     assert run(trace, {0: [built, node("extra")]}).bindings["default/b"] == "extra"
 
