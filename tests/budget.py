@@ -12,13 +12,20 @@ QUICK_SHARE_OF_SEEDS = 1 / 4
 MAX_CASES_OF_A_WHOLE_GRID = 5
 
 
-def quick_cases(cases, every=None, without=(), seeds=None):
+def quick_cases(cases, every=None, without=(), seeds=None, only=None):
     """Choose the cases of one test function that the default run takes. CI runs the others too.
 
     Of the cases with ``seeds``, or else with the first seeds, it drops those whose id contains a text of ``without``,
     and takes one in ``every`` of the rest. The mark ``quick`` gives these arguments. Without ``every``, it thins a
     large grid.
+
+    ``only`` names the whole ids to take instead, and may be empty. If no case has one of them, the other rules apply,
+    so that a renamed case does not take its function out of the default run.
     """
+    if only is not None:
+        named = [case for case in cases if case.name.partition("[")[2][:-1] in only]
+        if named or not only:
+            return named
     if seeds is None:
         extra = set(_with_extra_seeds(cases))
     else:

@@ -8,11 +8,14 @@ from collections import defaultdict
 from functools import cache
 from importlib.metadata import entry_points
 from itertools import count
+from types import SimpleNamespace
 
 import pytest
+from _pytest.runner import runtestprotocol
 from attrs import evolve
 from hypothesis import settings
 
+from gangsched import gc_tuning
 from gangsched.config import FeatureGates, default_config, effective
 from gangsched.replay import run
 from gangsched.replay.job_level import allow_list
@@ -40,6 +43,28 @@ def pytest_configure(config):
         config.option.benchmark_disable = True
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_collection(session):
+    """Collect the tests without the garbage collector, because nearly all that is built lasts for the session."""
+    if not IN_FULL and not session.config.getoption("hypothesis_profile", None):
+        _keep_hypothesis_from_reading_the_source()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+def _keep_hypothesis_from_reading_the_source():
+    """Stop Hypothesis from parsing every module for constants to draw, which costs more than the few examples do.
+
+    It has no setting for that. With a version that names these parts differently, the tests only take longer.
+    """
+    if providers := sys.modules.get("hypothesis.internal.conjecture.providers"):
+        providers.is_local_module_file = lambda path: False
+
+
 @pytest.hookimpl(tryfirst=True)  # before -m selects by the marks
 def pytest_collection_modifyitems(items):
     """Give slow tests their time limit, and choose those that CI runs, so that few test functions go unrun."""
@@ -64,9 +89,26 @@ def _leave_extra_cases_to_ci(cases):
         case.add_marker(pytest.mark.slow_in_ci)
 
 
+def pytest_runtest_protocol(item, nextitem):
+    """Run a test in an xdist worker, and report its setup and teardown only if they do not pass.
+
+    Sending three reports costs more than most tests do. ``--durations`` and ``--junitxml`` read them, and get them all.
+    """
+    config, hooks = item.config, item.ihook
+    if not hasattr(config, "workerinput") or config.option.durations is not None or config.getoption("xmlpath", None):
+        return None
+    hooks.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+    for report in runtestprotocol(item, log=False, nextitem=nextitem):
+        if report.when == "call" or not report.passed:
+            hooks.pytest_runtest_logreport(report=report)
+    hooks.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
+    return True
+
+
 def pytest_runtest_logfinish():
-    """Free a test's engines at once, which costs less than letting those of many tests pile up."""
-    gc.collect(0)
+    """Free a test's engines at once, and freeze what is left, so that no later collection walks over it."""
+    gc.collect()
+    gc.freeze()
 
 
 def pytest_sessionfinish():
@@ -82,6 +124,7 @@ def session_settings(tmp_path_factory):
         _share_bytecode_between_subprocesses(patch, tmp_path_factory.getbasetemp())
         _look_up_installed_plugins_once(patch)
         _build_each_default_config_once(patch)
+        _keep_commands_from_freezing(patch)
         yield
 
 
@@ -109,6 +152,11 @@ def _build_each_default_config_once(patch):
         patch.setattr(module, "default_config", lambda gates: config_of(tuple(gates.items())))
 
 
+def _keep_commands_from_freezing(patch):
+    """Make ``calm_collector`` leave the frozen objects alone. It would unfreeze those of the whole session."""
+    patch.setattr(gc_tuning, "gc", SimpleNamespace(**vars(gc) | {"freeze": lambda: None, "unfreeze": lambda: None}))
+
+
 _folder_numbers = defaultdict(count)
 
 
@@ -129,8 +177,18 @@ def no_full_collections(monkeypatch):
 def only_new_objects():
     """Hide the objects of earlier tests from the garbage collector, because a walk over them takes seconds."""
     gc.freeze()
-    yield
-    gc.unfreeze()
+
+
+@pytest.fixture
+def sweeps_without_workers(monkeypatch):
+    """Replay a sweep's runs in this process, except in CI. Forking a test session costs more than a short run."""
+
+    def in_this_process(function, tasks, _processes):
+        for index, task in enumerate(tasks):
+            yield index, function(*task)
+
+    if not IN_FULL:
+        monkeypatch.setattr("gangsched.experiments.sweeps.in_processes", in_this_process)
 
 
 @pytest.fixture(autouse=IN_FULL)

@@ -45,6 +45,13 @@ def test_a_mark_can_name_the_seeds():
     assert quick_cases(cases, seeds=(1, 4)) == [cases[1], cases[4]]
 
 
+def test_a_mark_can_name_whole_ids_and_an_outdated_one_drops_nothing():
+    cases = [Case(policy=policy) for policy in ("drf", "hdrf")]
+    assert quick_cases(cases, only=["drf"]) == cases[:1]
+    assert quick_cases(cases, only=[]) == []
+    assert quick_cases(cases, only=["renamed"]) == cases
+
+
 def test_ci_runs_the_cases_that_a_mark_leaves_out():
     cases = [Case(size=size) for size in ("large", "a", "b", "c")]
     for case in cases:
