@@ -11,6 +11,9 @@ from hypothesis.stateful import run_state_machine_as_test
 QUICK_SHARE_OF_SEEDS = 1 / 4
 MAX_CASES_OF_A_WHOLE_GRID = 5
 
+is_default_run = False
+"""Whether this run leaves out all slow cases. ``conftest.py`` sets it before the tests are collected."""
+
 
 def quick_cases(cases, every=None, without=(), seeds=None, only=None):
     """Choose the cases of one test function that the default run takes. CI runs the others too.
@@ -72,8 +75,11 @@ def _with_extra_seeds(cases):
 
 
 def seeds(quick, total):
-    """The seeds below ``total`` as pytest parameters. CI runs the first ``quick``; see also ``quick_cases``."""
-    return first(quick, range(total))
+    """The seeds below ``total`` as pytest parameters. CI runs the first ``quick``; see also ``quick_cases``.
+
+    The default run gets only one slow seed, because pytest would build thousands of cases just to deselect them.
+    """
+    return first(quick, range(min(total, quick + 1) if is_default_run else total))
 
 
 def first(quick, values):

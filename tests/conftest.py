@@ -21,6 +21,7 @@ from gangsched.replay import run
 from gangsched.replay.job_level import allow_list
 from gangsched.replay.notes import Notes
 from gangsched_framework import registry
+from tests import budget
 from tests.budget import quick_cases
 
 IN_FULL = bool(os.environ.get("GANGSCHED_FULL_TESTS"))
@@ -46,6 +47,7 @@ def pytest_configure(config):
 @pytest.hookimpl(wrapper=True)
 def pytest_collection(session):
     """Collect the tests without the garbage collector, because nearly all that is built lasts for the session."""
+    budget.is_default_run = session.config.option.markexpr == "not slow"
     if not IN_FULL and not session.config.getoption("hypothesis_profile", None):
         _keep_hypothesis_from_reading_the_source()
     gc.disable()

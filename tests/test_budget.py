@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.budget import quick_cases
+from tests.budget import quick_cases, seeds
 from tests.conftest import pytest_collection_modifyitems
 
 
@@ -50,6 +50,12 @@ def test_a_mark_can_name_whole_ids_and_an_outdated_one_drops_nothing():
     assert quick_cases(cases, only=["drf"]) == cases[:1]
     assert quick_cases(cases, only=[]) == []
     assert quick_cases(cases, only=["renamed"]) == cases
+
+
+@pytest.mark.parametrize("is_default_run, slow", [(True, 1), (False, 7)])
+def test_only_the_default_run_omits_the_later_slow_seeds(is_default_run, slow, monkeypatch):
+    monkeypatch.setattr("tests.budget.is_default_run", is_default_run)
+    assert [bool(each.marks) for each in seeds(2, 9)] == [False] * 2 + [True] * slow
 
 
 def test_ci_runs_the_cases_that_a_mark_leaves_out():

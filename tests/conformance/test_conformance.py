@@ -25,9 +25,9 @@ def explain(outcome: Outcome) -> str:
 
 
 def recordings():
-    """Yield every recording. The default run takes the named ones and a quarter of the generated ones."""
+    """Yield every recording. The default run takes the named ones and one in 16 of the generated ones."""
     for number, scenario in enumerate(read_scenarios(FOLDERS)):
-        is_extra = scenario.name.startswith(("random", "wild")) and number % 4 != 0
+        is_extra = scenario.name.startswith(("random", "wild")) and number % 16 != 0
         yield in_ci(scenario) if is_extra else scenario
 
 

@@ -62,7 +62,7 @@ def play(story, between_steps=lambda engine: engine):
     return events
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(every=16)
 @pytest.mark.parametrize("seed", STORIES)
 def test_an_engine_and_a_replay_agree_with_the_job_controller(seed):
     story, history = STORIES[seed], {}
@@ -78,7 +78,7 @@ def test_an_engine_and_a_replay_agree_with_the_job_controller(seed):
         assert history[max(time for time in history if time < now)] == expected, (now, action)
 
 
-@pytest.mark.quick(every=5)
+@pytest.mark.quick(seeds=[15])
 @pytest.mark.parametrize("seed", first(25, STORIES))
 def test_forks_and_checkpoints_go_on_as_the_original_would(seed, tmp_path):
     def copied(engine):

@@ -46,7 +46,7 @@ def read(tmp_path, monkeypatch, capsys):
         sys.modules.pop(name, None)
 
 
-@pytest.mark.quick(without=["against-the-podgroup-cycle"])
+@pytest.mark.quick(only=["reference/engine.md"])
 @pytest.mark.parametrize(
     "page",
     [
@@ -81,6 +81,7 @@ def test_the_plugins_of_the_guide_change_the_result(read):
     assert plain.bindings == {"default/p": "gpus-16"}
 
 
+@pytest.mark.quick(only=["OneZone", "FastOneZone"])
 @pytest.mark.parametrize("form", ["OneZone", "CachedOneZone", "FastOneZone"])
 def test_the_plugin_of_the_reference_works_when_installed(read, monkeypatch, form):
     plugin = getattr(read("reference/plugins.md"), form)

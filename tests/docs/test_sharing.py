@@ -19,6 +19,7 @@ def script(tmp_path, monkeypatch):
     return names
 
 
+@pytest.mark.slow
 def test_the_transcripts(script):
     steps = [*follow(f"{PAGE}#take-turns"), *follow(f"{PAGE}#take-a-share-back")]
     assert len(steps) == 2
@@ -26,6 +27,7 @@ def test_the_transcripts(script):
         assert_shown(*step)
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("sort", [["drf"], ["proportion"], ["drf", "--plugin", "Capacity"]], ids=" ".join)
 def test_reclaim_gives_the_share_back_under_each_sort(sort, script, tmp_path):
     trace = tmp_path / "late.jsonl"

@@ -23,6 +23,7 @@ def test_the_guide_shows_the_code_of_the_example():
     assert [part for part in code.split("\n\n\n") if part not in GUIDE] == []
 
 
+@pytest.mark.quick(only=["True"])
 @pytest.mark.parametrize("accelerators", [True, False])
 def test_the_five_plugins_work_together_and_a_replacement_stays_beside_its_neighbour(guide, accelerators):
     plugins = [guide[name] for name in ("Neighbours", "AvoidSpot", "EvenWorkers", "Approval", "LeastGpuTime")]

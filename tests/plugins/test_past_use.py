@@ -71,6 +71,7 @@ def test_the_sort_has_under_15_lines():
     assert len(inspect.getsourcelines(LeastGpuTime)[0]) < 15
 
 
+@pytest.mark.quick(only=["original", "checkpoint"])
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("copied", COPIES.values(), ids=COPIES)
 def test_past_use_equals_a_count_of_each_run_although_no_queue_ever_waits(copied, tmp_path):

@@ -45,6 +45,7 @@ def test_who_is_exempt(size, minimum, seconds, priority, is_evicted):
     assert evicted(engine) == ["old"] * is_evicted
 
 
+@pytest.mark.quick(only=["True-pod", "True-gang"])
 @both_points
 @pytest.mark.parametrize("idle", [False, True])
 def test_a_retry_on_an_unchanged_cluster_sees_that_the_time_has_passed(size, idle):

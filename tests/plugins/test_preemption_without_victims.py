@@ -34,6 +34,7 @@ def decisions(seed):
     return made
 
 
+@pytest.mark.quick(seeds=[0])
 @pytest.mark.parametrize("seed", seeds(6, 100))
 def test_the_decisions_and_messages_are_those_of_the_search(monkeypatch, seed):
     fast = decisions(seed)

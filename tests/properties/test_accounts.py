@@ -140,7 +140,7 @@ def _check_moved(moved: Moved, before: Mapping[str, Any], now: Mapping[str, Any]
             assert name in moved.tenants, name
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["0-capacity tree"])
 @pytest.mark.parametrize("tiers", TIERS)
 @pytest.mark.parametrize("seed", seeds(1, 3))
 def test_whenever_they_are_read_the_books_are_those_of_the_present(seed: int, tiers: str) -> None:

@@ -48,6 +48,7 @@ def history(seed):
     return reports
 
 
+@pytest.mark.quick(seeds=[2])
 @pytest.mark.parametrize("seed", seeds(12, 400))
 def test_the_victims_are_those_of_a_check_against_every_member(seed):
     found = history(seed)

@@ -217,6 +217,7 @@ def test_reclaim(policy, seed):
     assert any(isinstance(each, Evict) and each.reclaims_for for report in reports for each in report["decisions"])
 
 
+@pytest.mark.quick(only=["Emptiest-0", "Pack-0", "NotesForPreBind-0"])
 @pytest.mark.parametrize("seed", seeds(1, 20))
 @pytest.mark.parametrize("plugin", [Emptiest, InvertedFit, *PLUGINS])
 def test_users_plugins(plugin, seed):
@@ -228,6 +229,7 @@ def test_nominated_pods(seed):
     assert_same_without_best_first(seed, nominated=True, policy=(None, "proportion")[seed % 2])
 
 
+@pytest.mark.quick(seeds=[0])
 @pytest.mark.parametrize("seed", seeds(8, 150))
 def test_the_first_pass_of_double_run(seed):
     draw = Random(f"options {seed}")

@@ -145,7 +145,7 @@ def harmless_edits(scheduler):
     return [good, good[::-1], labelled, renamed, [*good, histories.local_queue("new", "lab", "maps")]]
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(only=["proportion-jobs"])
 @pytest.mark.parametrize(("setup", "form"), [(setup, form) for setup in SETUPS for form in SETUPS[setup][2]])
 def test_a_harmless_edit_passes_and_nothing_is_assumed(check, setup, form):
     for queues in harmless_edits(SETUPS[setup][0]):

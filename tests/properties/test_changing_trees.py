@@ -116,6 +116,7 @@ def recount(root, runs, end):
     return progress, lost, held
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", seeds(6, 300))
 def test_progress_and_lost_time_equal_a_recount(seed, tmp_path):
     draw = random.Random(seed)

@@ -58,6 +58,7 @@ def check(jobs):
             assert each["delay"] == pytest.approx(each["completion"] - each["duration"], abs=1e-6), each
 
 
+@pytest.mark.quick(only=[])
 @pytest.mark.parametrize("seed", seeds(20, 200))
 def test_the_delay_is_the_completion_less_the_duration(seed):
     check(story(seed).whole_jobs)
@@ -73,6 +74,7 @@ def test_the_stories_have_every_part_of_the_delay():
     assert any(row["reclaims_for"] for replay in replays for row in replay.evictions)
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", seeds(8, 60))
 def test_that_holds_for_a_table_under_every_scheduler(seed):
     pick = Random(seed).choice

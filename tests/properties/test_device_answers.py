@@ -54,6 +54,7 @@ def decisions(seed, **settings):
     return decided
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", range(8))
 def test_the_cache_changes_no_decision(seed):
     expected = decisions(seed, oracle=True)

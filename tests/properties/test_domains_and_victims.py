@@ -19,7 +19,7 @@ def test_columns_equal_the_oracle(theme: str, seed: int) -> None:
     World(seed, THEMES[theme]).live(STEPS)
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["0-racks"])
 @pytest.mark.parametrize("theme", THEMES)
 @pytest.mark.parametrize("seed", seeds(1, FEW))
 def test_they_do_when_what_only_big_clusters_meet_happens_in_small_ones(theme: str, seed: int) -> None:

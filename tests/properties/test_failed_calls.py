@@ -158,6 +158,7 @@ def checkpoint(engine, folder):
     return json.dumps(json.loads(gzip.decompress((folder / "saved").read_bytes()))["content"])
 
 
+@pytest.mark.quick(only=["kube-0"])
 @pytest.mark.parametrize("seed", seeds(4, 40))
 @pytest.mark.parametrize("scheduler", SCHEDULERS)
 def test_a_refused_call_leaves_the_checkpoint_as_it_was(scheduler, seed, tmp_path):

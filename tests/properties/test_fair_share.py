@@ -11,14 +11,14 @@ from tests.properties.cores import small_limits
 from tests.properties.fair_story import TIERS, tell_fair_world
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["capacity tree"])
 @pytest.mark.parametrize("name", TIERS)
 def test_shares_and_orders_stay_in_step(name: str) -> None:
     for world in range(2):
         tell_fair_world(1, world, 80, name)
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["proportion"])
 @pytest.mark.parametrize("name", ["proportion", "capacity", "hdrf"])
 def test_columns_and_the_oracle_agree_under_tiers(name: str) -> None:
     with small_limits():

@@ -96,6 +96,7 @@ def binds_of(engine):
     return binds
 
 
+@pytest.mark.quick(only=["0-kueue"])
 @pytest.mark.parametrize("scheduler", SCHEDULERS)
 @pytest.mark.parametrize("seed", seeds(3, 60))
 def test_the_calls_give_the_same_result_as_the_events_of_a_trace(tmp_path, scheduler, seed):
@@ -115,6 +116,7 @@ def test_the_calls_give_the_same_result_as_the_events_of_a_trace(tmp_path, sched
     assert replay.figures.records.failed == len(story.engine.api_server.eviction_effects.failed)
 
 
+@pytest.mark.quick(only=["0-volcano"])
 @pytest.mark.parametrize("scheduler", SCHEDULERS)
 @pytest.mark.parametrize("seed", seeds(1, 30))
 def test_a_copy_goes_on_alike_and_a_question_changes_nothing(tmp_path, scheduler, seed):

@@ -68,7 +68,7 @@ def history(seed, **options):
     return reports
 
 
-@pytest.mark.quick(seeds=(0, 1, 10))  # in seed 10, a turn reaches a child that was left out
+@pytest.mark.quick(seeds=[10])  # in seed 10, a turn reaches a child that was left out
 @pytest.mark.parametrize("seed", seeds(12, 300))
 def test_the_same_turns_as_after_a_whole_walk(seed):
     draw = Random(f"options {seed}")
@@ -83,6 +83,7 @@ def test_the_same_turns_as_after_a_whole_walk(seed):
         assert found == history(seed, **options)
 
 
+@pytest.mark.quick(only=[])
 @pytest.mark.parametrize("seed", seeds(4, 40))
 def test_the_engine_without_any_accelerator_agrees(seed):
     options = dict(policy="drf", retry="backoff")

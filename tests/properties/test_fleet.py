@@ -29,7 +29,7 @@ def random_jobs(draw, count=14):
     return jobs
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["0-strict-fifo"])
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("seed", range(3))
 def test_one_speed_for_all_nodes_equals_shorter_durations(policy, seed):
@@ -49,7 +49,7 @@ def test_one_speed_for_all_nodes_equals_shorter_durations(policy, seed):
     assert fast.pods == short.pods
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(seeds=[2])
 @pytest.mark.parametrize("seed", range(14))
 def test_the_gpu_time_adds_up_and_the_cost_equals_a_recount(seed, tmp_path):
     draw = Random(seed)

@@ -71,7 +71,7 @@ def test_copies_decide_like_a_core_that_never_forked(way):
     assert all(sum(each.get(what, 0) for each in counts) > 3 for what in ("copies", "cycles", "bindings"))
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["hdrf"])
 @pytest.mark.parametrize("tiers", ["proportion", "capacity tree", "hdrf"])
 def test_copies_under_fair_sharing(tiers):
     assert fair_story("save", tiers, 0, 100)["copies"]
@@ -122,7 +122,7 @@ def job_story(seed, steps, path, **options):
     assert all(engine.shares() == first.shares() for engine in engines)
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["easy-0", "srtf-0", "kueue-0", "None-0"])
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(6, 9))])
 @pytest.mark.parametrize("policy", [*POLICIES, None])
 def test_copies_under_each_policy_and_with_skipped_retries(policy, seed, tmp_path):

@@ -113,6 +113,7 @@ def history(seed, nodes, **options):
     return bindings, engine.evicted
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", seeds(12, 150))
 def test_users_plugins_at_the_group_points(seed):
     draw = Random(f"options {seed}")
@@ -120,6 +121,7 @@ def test_users_plugins_at_the_group_points(seed):
     assert history(seed, 6, idle=True, **options) == history(seed, 6, accelerators=False, **options)
 
 
+@pytest.mark.quick(seeds=[0])
 @pytest.mark.parametrize("seed", seeds(12, 150))
 def test_nodes_are_deleted_under_backfill(seed):
     draw = Random(f"options {seed}")

@@ -107,6 +107,7 @@ def test_an_engine_a_replay_and_a_forecast_give_the_same_start_times(tmp_path, s
             assert answer.forecast.starts_in_seconds == pytest.approx(expected), name
 
 
+@pytest.mark.quick(only=["0-volcano"])
 @pytest.mark.parametrize("scheduler", CONFIGS)
 @pytest.mark.parametrize("seed", story_seeds(2, 40))
 def test_a_fork_and_a_checkpoint_go_on_alike_from_any_step(tmp_path, scheduler, seed):
@@ -140,6 +141,7 @@ def test_the_index_equals_one_that_is_built_anew(scheduler, seed):
         engine.run(max_cycles=3)
 
 
+@pytest.mark.quick(only=["0-True"])
 @pytest.mark.parametrize("hierarchy", [False, True])
 @pytest.mark.parametrize("seed", seeds(2, 30))
 def test_a_backlog_of_jobs_without_pods_is_admitted_as_by_the_oracle(hierarchy, seed):

@@ -49,6 +49,7 @@ def some_pod(rng):
     return evolve(pod.obj(), labels=some_labels(rng))
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(6, 60))])
 def test_indexed_selectors_decide_like_the_oracle(seed, monkeypatch):
     monkeypatch.setattr(pod_sums, "FEW_MOVES", (0, 32)[seed % 3 == 0])

@@ -65,6 +65,7 @@ def binds_of(engine):
     return binds
 
 
+@pytest.mark.quick(only=["0-fifo"])
 @pytest.mark.parametrize("scheduler", SCHEDULERS)
 @pytest.mark.parametrize("seed", seeds(4, 60))
 def test_a_function_that_only_looks_changes_no_figure(seed, scheduler):
@@ -84,6 +85,7 @@ def test_a_function_that_only_looks_changes_no_figure(seed, scheduler):
         assert getattr(looked, table) == getattr(plain, table), table
 
 
+@pytest.mark.quick(only=["0-volcano"])
 @pytest.mark.parametrize("scheduler", SCHEDULERS)
 @pytest.mark.parametrize("seed", seeds(4, 60))
 def test_an_engine_that_is_fed_the_later_events_binds_as_the_unbroken_replay(seed, scheduler, tmp_path):

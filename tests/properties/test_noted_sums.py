@@ -135,6 +135,7 @@ class Story:
             core._check()
 
 
+@pytest.mark.quick(seeds=[2])
 @pytest.mark.parametrize("seed", seeds(9, SEEDS))
 def test_whoever_reads_sums_has_them_counted_first(
     seed: int, spoilt: list[int], monkeypatch: pytest.MonkeyPatch

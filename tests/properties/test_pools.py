@@ -61,6 +61,7 @@ class Recount(Observer):
         return [*self.stays, *((name, since, end) for name, since in self._since.items())]
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", seeds(6, 60))
 def test_pods_run_on_booted_nodes_and_node_hours_equal_a_recount(seed):
     rng, rows, options = draw(seed)

@@ -22,6 +22,7 @@ def play(rows, out, *, fast, **options):
     return (replay.summary["decisions_hash"], replay.summary["cycles"], replay.pods, log), len(reports)
 
 
+@pytest.mark.quick(only=["0-default"])
 @pytest.mark.parametrize("order", ["default", "proportion"])
 @pytest.mark.parametrize("seed", seeds(range(2), range(2, 60)))
 def test_cached_failures_change_nothing(tmp_path, seed, order):

@@ -74,7 +74,7 @@ def assert_all_decide_alike(seed, tmp_path, **options):
     assert others == [expected] * 3
 
 
-@pytest.mark.quick(seeds=range(8))
+@pytest.mark.quick(seeds=[0, 6])
 @pytest.mark.parametrize("seed", seeds(8, 80))
 def test_skipping_a_fork_and_a_checkpoint_decide_as_a_run_that_tries_every_job(seed, tmp_path):
     assert_all_decide_alike(seed, tmp_path)
@@ -87,6 +87,7 @@ AGES = (
 )
 
 
+@pytest.mark.quick(only=["0-both-on-release"])
 @pytest.mark.parametrize("retry", RETRIES)
 @pytest.mark.parametrize("ages", AGES, ids=["minRuntime", "spareAfter", "both"])
 @pytest.mark.parametrize("seed", seeds(3, 48))
@@ -95,6 +96,7 @@ def test_with_an_age_they_decide_alike_too(seed, ages, retry, tmp_path):
     assert_all_decide_alike(seed, tmp_path, plugin_args=ages, retry="on-release" if has_backfill else retry)
 
 
+@pytest.mark.quick(seeds=[2])
 @pytest.mark.parametrize("seed", seeds(16, 400))
 def test_each_reclaimer_starts_at_once_and_leaves_sound_groups(seed):
     engine, jobs = start(seed)

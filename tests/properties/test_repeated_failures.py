@@ -116,7 +116,7 @@ def seeds(quick, slow):
     return [*quick, *(pytest.param(seed, marks=pytest.mark.slow) for seed in slow)]
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(seeds=[4])
 @pytest.mark.parametrize("seed", seeds([*range(7), 255], range(7, 255)))
 def test_skipping_changes_nothing(tmp_path, seed):
     story = LongWaits(seed, rich=seed % 3 == 2, ranks=seed % 3 > 0)

@@ -38,6 +38,7 @@ def story(seed):
     return [(after(engine, workload(draw, f"j{step}")), dict(engine.evicted)) for step in range(20)]
 
 
+@pytest.mark.quick(seeds=[0])
 @pytest.mark.parametrize("seed", seeds(6, 200))
 def test_one_search_admits_and_evicts_as_two_do(seed, monkeypatch):
     searches = calls_of(monkeypatch, Assigner, "_victims")

@@ -90,7 +90,7 @@ def play(rows, plugin, settings):
     return (summary["decisions_hash"], summary["cycles"], Agent.calls), len(reports)
 
 
-@pytest.mark.quick(every=2, without=["two priorities"])
+@pytest.mark.quick(only=["Scores-True-one priority-quick", "FiltersAfterPreFilter-False-one priority-quick"])
 @pytest.mark.parametrize(
     "seeds",
     [range(1, 2), in_ci(range(2)), pytest.param(range(2, 30), marks=pytest.mark.slow)],

@@ -86,6 +86,7 @@ def recount(job, runs):
     return dict(queue=job.queue, placed=placed, queued=queued, below_full_size=below_full_size, **end)
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", seeds(8, 200))
 def test_every_result_equals_a_recount(seed, tmp_path):
     draw = random.Random(seed)

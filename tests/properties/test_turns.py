@@ -51,6 +51,7 @@ def assert_sound(engine, nodes, jobs):
         assert not group.topology_key or len(set(racks[group.name])) == 1
 
 
+@pytest.mark.quick(seeds=[1, 3])
 @pytest.mark.parametrize("seed", seeds(24, 400))
 def test_the_plain_engine_a_fork_and_a_checkpoint_take_the_same_turns(seed, tmp_path):
     nodes, weights, jobs = draw(seed)
@@ -72,6 +73,7 @@ def test_the_plain_engine_a_fork_and_a_checkpoint_take_the_same_turns(seed, tmp_
     assert_sound(fresh, nodes, jobs)
 
 
+@pytest.mark.quick(seeds=[0, 1])
 @pytest.mark.parametrize("seed", seeds(24, 400))
 def test_a_running_job_grows_by_one_pod_or_by_one_child_at_its_minimum_while_another_waits(seed):
     nodes, weights, jobs = draw(seed, racks=False)

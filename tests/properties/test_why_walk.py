@@ -118,6 +118,7 @@ def test_every_kind_is_covered():
     assert {kind.name for kind in BUILT_IN} <= CHAINS.keys()
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("kind", CHAINS)
 def test_a_healthy_job_draws_no_alarm(kind):
     draw, job = random.Random(kind), WholeJob(kind)

@@ -54,6 +54,7 @@ def jobs(queues, gpus=1, count=16):
     return [{"submit": 0, "duration": 100, "gpus": gpus, "queue": name} for name in queues for _ in range(count)]
 
 
+@pytest.mark.quick(only=["False"])
 @pytest.mark.parametrize("full_engine", [False, True])
 def test_a_replay_names_a_cordoned_node_although_nothing_waits_at_its_end(full_engine, capsys):
     nodes = [node("n0", 8), evolve(SPARE.obj(), unschedulable=True)]
@@ -61,6 +62,7 @@ def test_a_replay_names_a_cordoned_node_although_nothing_waits_at_its_end(full_e
     assert "node spare is cordoned" in capsys.readouterr().err
 
 
+@pytest.mark.quick(only=["proportion-False", "drf-True"])
 @pytest.mark.parametrize("full_engine", [False, True])
 @pytest.mark.parametrize("policy", ["proportion", "drf", "hdrf", "fairshare"])
 def test_a_replay_names_a_job_that_needs_more_gpus_than_the_cluster_has(policy, full_engine, capsys):

@@ -56,6 +56,7 @@ def test_an_example_on_one_node(policy, size, users, expected, is_elastic):
     assert running(engine, users) == expected
 
 
+@pytest.mark.quick(only=[])
 @pytest.mark.parametrize(
     "a, b, expected",
     [((1, 10), (1, 1), [48, 144]), in_ci((2, 4), (1, 3), [48, 96]), in_ci((1, 7), (1, 4), [51, 90])],

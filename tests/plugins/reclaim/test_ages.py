@@ -75,6 +75,7 @@ def test_a_waiting_job_reclaims_when_its_victim_has_run_for_min_runtime(job, ret
     assert evictions(engine, HOUR, new(), arrival=60) == [(600, "old")]
 
 
+@pytest.mark.quick(only=["gang-on-release", "pod-backoff"])
 @BOTH_RETRIES
 @pytest.mark.parametrize("waiting", [new(), [single("new", "b", 4).obj()]], ids=["gang", "pod"])
 def test_a_run_does_not_end_before_a_victim_comes_of_age(waiting, retry):
@@ -153,6 +154,7 @@ def test_a_tree_is_as_old_as_the_last_child_that_its_minimum_needs():
     assert evictions(engine, HOUR, new(), arrival=300) == [(700, "old")]
 
 
+@pytest.mark.quick(only=["same", "checkpoint"])
 @pytest.mark.parametrize("route", ["same", "fork", "checkpoint"])
 def test_an_elastic_gang_keeps_its_age_when_its_first_pods_go(route, tmp_path):
     engine = at(start(SPARE, unbreakable(), gang("old", "a", 2, 2)), 5 * HOUR, member("old-2"), member("old-3"))
@@ -177,6 +179,7 @@ def test_a_finishing_gang_keeps_its_age():
     assert evictions(engine, 9 * HOUR, new()) == []
 
 
+@pytest.mark.quick(only=["on-release"])
 @BOTH_RETRIES
 def test_a_fork_and_a_checkpoint_still_wait_for_the_victim(retry, tmp_path):
     engine = at(at(start(MINIMUM, unbreakable(), JOBS["gang"](), retry=retry), 60, new()), 100)

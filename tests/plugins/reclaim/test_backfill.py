@@ -35,6 +35,7 @@ def start_of(name, reports):
     return next(times) // SECOND
 
 
+@pytest.mark.quick(only=["0-EasyBackfill", "30-ConservativeBackfill"])
 @pytest.mark.parametrize("backfill", BACKFILLS)
 @pytest.mark.parametrize("grace", [0, 30])
 def test_a_job_reclaims_behind_one_that_may_not(backfill, grace):

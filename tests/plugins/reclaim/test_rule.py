@@ -49,6 +49,7 @@ def test_nominated_pods_count_towards_the_reclaimers_share():
     assert victims(engine.run_ready()) == {"old": 2}
 
 
+@pytest.mark.quick(only=["proportion", "drf"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_the_last_victim_takes_its_queue_below_its_share_only_if_it_must(policy):
     first = [*TWO_QUEUES, *gang("large", "a", 6, 6), *gang("small", "a", 2, 2)]
@@ -109,6 +110,7 @@ def test_under_drf_a_queue_at_the_reclaimers_share_gives_nothing_of_another_reso
     assert victims(reclaim(first, gang("new", "b", 1, 1, cpu=32), policy="drf")[1]) == {}
 
 
+@pytest.mark.quick(only=["proportion", "drf"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_shares_follow_the_weights(policy):
     first = [node("n0", 8), queue("a"), queue("b", 3), *BORROWER]

@@ -173,6 +173,7 @@ def test_a_budget_allows_more_once_the_victims_run_again():
     assert victims(engine.run()) == {"web": 2}
 
 
+@pytest.mark.quick(only=["proportion-few nodes", "drf-many nodes"])
 @pytest.mark.parametrize("nodes", [0, 40], ids=["few nodes", "many nodes"])
 @pytest.mark.parametrize("policy", ["proportion", "drf"])
 def test_a_victim_far_larger_than_the_job_goes_last(policy, nodes):

@@ -135,14 +135,17 @@ def test_native_trace(any_story):
     assert_same_trace(any_story)
 
 
+@pytest.mark.quick(only=["fixed-0-kube"])
 def test_native_trace_with_several_changes_at_one_instant(any_story):
     assert_same_trace(with_shared_instants(any_story))
 
 
+@pytest.mark.quick(only=["fixed-0-kueue"])
 def test_native_trace_on_faster_nodes(any_story):
     assert_same_trace(any_story, speed=3)
 
 
+@pytest.mark.quick(only=["pool-0-volcano"])
 def test_native_trace_with_an_outage(any_story):
     outage = draw_outage(any_story)
     story = with_change_during(any_story, outage)
@@ -157,6 +160,7 @@ def test_native_trace_with_an_outage(any_story):
     assert replay.summary["node_seconds"] - of_pools == pytest.approx(paid, abs=5)
 
 
+@pytest.mark.quick(only=["fixed-0-kueue"])
 def test_table(any_story):
     story = any_story
     # A table's job is a gang, whose priority may evict. A Job is none, so only Volcano and Kueue get several pods.
@@ -173,11 +177,13 @@ def test_table(any_story):
     assert_same_replay(reference, write("jobs.csv", "\n".join(rows)), **options)
 
 
+@pytest.mark.quick(only=["0-kube"])
 def test_list_of_jobs(story):
     reference = arrivals(story)
     assert_same_replay(reference, write_list("history.json", dump(reference)))
 
 
+@pytest.mark.quick(only=["0-volcano"])
 def test_recording(story):
     reference = arrivals(story)
     queues = queues_option(reference.story) if story.scheduler == "kueue" else {}
@@ -194,10 +200,12 @@ def timed_story(request, story):
     return with_timers(story, waits=request.param == "permit")
 
 
+@pytest.mark.quick(only=["deadlines-0-kube", "permit-0-volcano"])
 def test_native_trace_with_timers(timed_story):
     assert_same_trace(timed_story)
 
 
+@pytest.mark.quick(only=["deadlines-0-kueue", "permit-0-volcano"])
 def test_copies_keep_the_timers_and_run_plays_them_to_the_end(timed_story):
     """Each copy is made shortly after a change, while pods may wait at Permit."""
     copied = Reference(timed_story)
@@ -271,6 +279,7 @@ def assert_same_from_dump(reference, *changes):
         assert said == (reference.running(), reference.waiting()), changes
 
 
+@pytest.mark.quick(only=["0-kueue"])
 def test_dump(story):
     reference = Reference(story).play(story.changes[:FIRST_JOBS])
     for change in story.changes[FIRST_JOBS:]:
@@ -286,7 +295,7 @@ def test_a_job_that_is_added_to_a_dump_is_the_youngest(story):
     assert_same_from_dump(Reference(story).play(earlier), last, Change(last.time, "delete", first))
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["pool-0-volcano"])
 def test_manifests(any_story):
     story = evolve(any_story, timed=False)
 
@@ -306,7 +315,7 @@ def test_manifests(any_story):
 # --- a user's kind ----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["0-test_native_trace-kube"])
 @pytest.mark.parametrize("scheduler", ["kube", "kueue"])
 @pytest.mark.parametrize("route", [test_native_trace, test_dump, test_manifests])
 def test_a_users_kind(story, route, monkeypatch):

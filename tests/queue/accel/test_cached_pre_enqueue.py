@@ -158,6 +158,7 @@ def test_the_cache_changes_no_result(seed):
             assert saved_gates(story.cached) == saved_gates(story.plain)
 
 
+@pytest.mark.quick(seeds=[0])
 @pytest.mark.parametrize("seed", seeds(8, 300))
 def test_a_plugin_without_a_scope_is_asked_as_often_as_without_the_cache(seed):
     held = set()

@@ -27,6 +27,7 @@ def one_untimed_round(benchmark):
     benchmark.skipped = True  # no warning when a test is refused before it measures
 
 
+@pytest.mark.quick(only=["test_a_built_in_case"])
 @pytest.mark.parametrize("name", ["test_a_built_in_case", "test_my_cluster"])
 def test_the_examples_of_the_docs(name, gangsched_benchmark, benchmark, monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)

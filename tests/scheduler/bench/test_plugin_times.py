@@ -103,6 +103,7 @@ def test_plugins_with_columns_get_rows(clock):
     assert {("NodeResourcesFit", "Filter"), ("NodeResourcesFit", "Score")} <= rows.keys()
 
 
+@pytest.mark.quick(only=["TopologySpreading"])
 @pytest.mark.parametrize("name", ["TopologySpreading", "PreemptionGang", "TopologyAwareScheduling", "ManyServices"])
 def test_timing_changes_no_placement(name):
     case = find([name])[0].scaled(0.01)

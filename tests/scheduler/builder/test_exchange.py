@@ -54,7 +54,7 @@ def check_export(rows, tmp_path):
     assert ask("cycle", imported(text))["steps"] == ask("cycle", rows)["steps"]
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["Rack topology"])
 @pytest.mark.parametrize("title", [each["title"] for each in PRESETS if each["rows"]])
 def test_an_exported_preset_runs_alike_and_imports_with_its_stages(title, tmp_path):
     check_export(preset(title), tmp_path)

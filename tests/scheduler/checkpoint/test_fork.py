@@ -79,6 +79,7 @@ def clone(request, path):
     }[request.param]
 
 
+@pytest.mark.quick(only=["fork-options0", "copy-options1"])
 @pytest.mark.parametrize("options", [{}, dict(node_order="upstream", tracing=True), dict(idle=True)])
 def test_parent_and_copy_are_independent(clone, options):
     parent, heard = busy(**options), []

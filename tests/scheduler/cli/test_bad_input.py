@@ -62,7 +62,7 @@ REPLAYED = {
 }
 
 
-@pytest.mark.quick(without=["a line without end"])
+@pytest.mark.quick(without=["a line without end"], every=5)
 @pytest.mark.parametrize("case", [*TEXTS, *MORE], ids=attrgetter("name"))
 def test_no_reader_lets_a_broken_text_through(case: Case, tmp_path: Path) -> None:
     path = tmp_path / case.file
@@ -102,7 +102,7 @@ def refused(result: Result) -> str:
     return result.stderr.removesuffix("\n")
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(every=8)
 @pytest.mark.parametrize("case", OBJECTS, ids=attrgetter("name"))
 def test_a_bad_object_is_refused_in_a_trace_too(case: Case, tmp_path: Path) -> None:
     label, rest = case.want.split(": ", 1)[1].split(": ", 1)
@@ -112,7 +112,7 @@ def test_a_bad_object_is_refused_in_a_trace_too(case: Case, tmp_path: Path) -> N
     assert line.startswith(f"{tmp_path}/t.jsonl:2: {label}: add.{rest}".replace("add.`", "`add.")), line
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(every=8)
 @pytest.mark.parametrize("case", OBJECTS, ids=attrgetter("name"))
 def test_a_bad_object_in_a_recording_is_refused_for_its_shape_and_played_otherwise(case: Case, tmp_path: Path) -> None:
     step = {"op": "create", "object": document(case)}
@@ -126,7 +126,7 @@ def test_a_bad_object_in_a_recording_is_refused_for_its_shape_and_played_otherwi
         assert result.stderr == ""
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(every=8)
 @pytest.mark.parametrize(("content", "want"), FILES.values(), ids=FILES)
 def test_a_bad_configuration_is_refused_wherever_one_may_be_given(
     content: str | bytes, want: str, tmp_path: Path

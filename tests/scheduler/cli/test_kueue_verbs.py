@@ -97,6 +97,7 @@ def test_with_more_quota_than_nodes_only_a_gang_keeps_a_job_whole(table, gangs, 
     assert sorted(row["bound"] for row in replay.pods if row["job"].endswith("2")) == bound_at
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_takes_the_policy_and_its_queues(table, written, tmp_path):
     options = "--nodes", "1x8gpu", "--queues", written(kueue("ResourceFlavor", "a"), *queue("x", 2))
     options += "--policy", "kueue", "--policy", "kube", "--cache", str(tmp_path / "cache")

@@ -110,6 +110,7 @@ def test_bad_input(command, message):
     assert message in result.stderr
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "volcano"])
 def test_a_replay_splits_the_wait_and_decides_as_before(policy):
     replay = ("replay", "jobs.csv", "--nodes", "2x8gpu", "--policy", policy)

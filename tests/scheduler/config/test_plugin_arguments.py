@@ -155,6 +155,7 @@ def test_an_argument_is_idle_if_its_values_act_alike_under_all_other_settings():
     assert idle_arguments([*runs, *at_high_load]) == []
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.quick(every=3)
 @pytest.mark.parametrize("command", ["compare", "sweep"])
 @pytest.mark.parametrize(("values", "is_idle"), [("1,2", True), ("1,-1", False)])

@@ -151,6 +151,7 @@ def test_a_damaged_folder_is_refused(file, old, new, message):
     assert message in result.stderr
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize(
     "line, message",
     [

@@ -24,6 +24,7 @@ def displayed(result):
     return "".join(printer)
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_notebook_shows_all_of_a_text_and_repr_one_screen():
     replay = replay_trace(JOBS, "1x8gpu", policy="drf", quiet=True)
     assert displayed(replay) == str(replay)
@@ -73,6 +74,7 @@ def test_the_distribution_of_time_in_line_counts_the_time_after_an_eviction_but_
     assert share_within("waiting", 500) == 2 / 3
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_draws_cost_against_the_metric_of_its_goal():
     result = sweep(JOBS[:2], "1..2x8gpu,model=A", policy="fifo", price="A=1", require="queued_max<=0", quiet=True)
     met, missed = (points.get_offsets().tolist() for points in result.chart().axes[0].collections)

@@ -172,12 +172,14 @@ def test_wrong_columns_stop_a_sweep_before_it_starts(columns):
     assert (result.exit_code, result.stdout, result.stderr.count("--columns")) == (2, "", 1)
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_the_options_may_give_the_trace():
     options = ReplayOptions(trace="jobs.csv", nodes="1x8gpu", policy="sjf")
     (run,) = sweep(options=options, processes=1).runs
     assert run["decisions_hash"] == replay_trace(options=options).summary["decisions_hash"]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_right_columns_reach_the_runs():
     assert sweep("jobs.csv", "2x8gpu", columns="gpus=gpus", processes=1).runs[0]["jobs"] == 4
 

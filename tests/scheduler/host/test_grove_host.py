@@ -218,6 +218,7 @@ def test_a_tree_that_kai_counts_as_too_large_causes_a_warning(size, more, is_ref
     assert ("KAI counts all" in " ".join(said[0])) == is_refused
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "strict-fifo", "easy", "conservative", "srtf", "drf", "kueue"])
 def test_the_accelerators_change_nothing_when_it_starts_late(policy):
     def story(accelerators):

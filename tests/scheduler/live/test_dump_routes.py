@@ -64,7 +64,7 @@ def facts_of(engine):
     return Facts(engine.decoder.context.facts)
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["why-forbidden0", "run-forbidden0"])
 @pytest.mark.parametrize("forbidden", [(), (GROUPS, "/persistentvolumeclaims", "/events")])
 @pytest.mark.parametrize(
     "question",

@@ -369,6 +369,7 @@ def test_a_workload_gives_the_same_pods_and_groups():
 DUMPS = sorted(path for path in (ROOT / "examples").rglob("*.yaml") if "resourceVersion" in path.read_text())
 
 
+@pytest.mark.quick(only=["not-started"])
 @pytest.mark.parametrize("path", DUMPS, ids=lambda path: path.stem)
 def test_why_gives_the_same_answers_on_a_dump_as_on_kubectls_list(path):
     files = [path.with_name("cluster.yaml"), path] if path.parent.name == "why" else [path]

@@ -46,6 +46,7 @@ def test_a_partly_bound_gang_keeps_its_node_and_is_reported_while_a_binding_fail
     assert live.metric("gangsched_incomplete_gangs") == 0
 
 
+@pytest.mark.quick(only=["deleted-kube", "cordoned-fifo", "filled-easy"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "sjf", "easy", "drf"])
 @pytest.mark.parametrize("loss", ["deleted", "cordoned", "tainted", "filled"])
 def test_a_member_that_loses_its_node_gets_the_next_one_before_any_rival(policy, loss):

@@ -291,7 +291,7 @@ def as_watched(jobs, replay):
     return sorted(story.items())
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["kube-fifo-0"])
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize(("real", "other"), [("kube", "fifo"), ("kube", "easy"), ("fifo", "kube"), ("kube", "sjf")])
 def test_a_recording_under_one_policy_replays_under_another_as_the_workload_itself(tmp_path, seed, real, other):

@@ -199,6 +199,7 @@ def test_a_workload_gives_the_same_pods_groups_and_warnings():
     assert kept.warnings == full.warnings
 
 
+@pytest.mark.quick(only=["what-happened", "why/not-started"])
 @pytest.mark.parametrize("name", ["what-happened", "why/unknown", "why/not-started", "why/provisioning"])
 def test_why_gives_the_same_answers(name):
     files = ["why/cluster", name] if "/" in name else [name]

@@ -89,6 +89,7 @@ def test_the_gate_is_lifted_under_the_default_scheduler_too():
     assert (running(engine), trees(engine)) == (7, {})
 
 
+@pytest.mark.quick(only=["pcs/s-False", "dgd/g-True"])
 @pytest.mark.parametrize(("name", "of_graph"), [("pcs/s", False), ("dgd/g", True), ("pcs/s", True)])
 def test_why_judges_the_tree_and_counts_the_nodes(name, of_graph):
     answer = loaded(*nodes(1, 1), BINDING, *dump(WAITING, of_graph=of_graph, level="rack")).why(name)

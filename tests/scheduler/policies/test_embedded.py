@@ -96,7 +96,7 @@ def story(engine, seed, copy):
     return history
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["conservative0-few"])
 @SEEDS
 @pytest.mark.parametrize(
     "options",

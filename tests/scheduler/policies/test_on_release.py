@@ -97,7 +97,7 @@ def use_the_oracle(engine):
     engine._build(engine.config, settings, engine.registry)
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["few-easy"])
 @pytest.mark.parametrize(
     "policy", ["kube", "sjf", "strict-fifo", "easy", "proportion", "conservative", "srtf", "fairshare"]
 )
@@ -112,7 +112,7 @@ def test_decisions_equal_the_oracles(tmp_path, policy, seeds):
         assert fast["decisions_hash"] == plain["decisions_hash"], seed
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["quick-sjf"])
 @pytest.mark.parametrize("policy", ["sjf", "easy", "drf", "hdrf", "proportion", "fairshare"])
 @pytest.mark.parametrize(
     "seeds",

@@ -130,7 +130,7 @@ def random_arrivals(seed):
     return arrivals
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["0-sjf"])
 @pytest.mark.parametrize("policy", ["sjf", "srtf", "strict-fifo", "easy", "conservative"])
 @pytest.mark.parametrize("seed", seeds(3, 40))
 def test_the_plain_engine_and_a_fork_decide_the_same(policy, seed):

@@ -15,6 +15,7 @@ from tests.scheduler.queue_check.edits import check_of
 CASES = list(map(json.loads, Path(__file__).with_name("real_answers.jsonl").read_text().splitlines()))
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize(
     "case",
     [

@@ -29,6 +29,7 @@ def _play(path: Path, rows: list[str], nodes: str) -> tuple[Player, int]:
     return player, result.tries
 
 
+@pytest.mark.quick(only=["20"])
 @pytest.mark.parametrize("gangs", [20, 80])
 def test_a_tree_that_sleeps_is_tried_when_its_turn_brings_something(tmp_path: Path, gangs: int) -> None:
     """One node, used by one gang at a time for ten minutes while the others wait, half of them of another kind."""

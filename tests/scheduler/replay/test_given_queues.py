@@ -110,6 +110,7 @@ def test_a_given_namespace_outranks_that_of_the_history(form):
     assert waits(run) == ALL_START | {"audio/main": None}
 
 
+@pytest.mark.quick(only=["workloads", "dump"])
 @pytest.mark.parametrize("form", FORMS)
 def test_local_queues_without_a_namespace_serve_all_even_beside_a_file_that_places_them(form):
     unplaced = [kueue.kueue("LocalQueue", name, clusterQueue="maps") for name in ("main", "lab")]
@@ -157,6 +158,7 @@ def test_a_change_that_adds_a_class_does_not_take_it_from_the_earlier_run():
     assert waits(main) == ALL_START
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_the_cache_of_a_sweep_tells_a_file_alone_from_one_beside_local_queues():
     main, change = saved("main.yaml", GOOD), saved("change.yaml", without("LocalQueue"))
     trace = history("recording")["trace"]
@@ -246,6 +248,7 @@ def test_the_cohort_field_of_the_other_version_draws_a_warning(version, field):
     assert expected in warnings(after_change(GOOD, change))
 
 
+@pytest.mark.quick(only=["kueue-False", "volcano-True"])
 @pytest.mark.parametrize("is_file", [False, True])
 @pytest.mark.parametrize("scheduler", ["kueue", "volcano"])
 def test_the_jobs_and_namespaces_of_a_rendered_chart_change_nothing(scheduler, is_file):

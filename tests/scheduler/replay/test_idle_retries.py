@@ -54,6 +54,7 @@ def _play(trace: str, *, idle: bool, nodes: str = "2x8gpu", **choices: bool) -> 
     }
 
 
+@pytest.mark.quick(only=["shape1"])
 @pytest.mark.parametrize("shape", first(2, [(0, 10), (1, 10), *((seed, 40) for seed in range(4))]))
 def test_a_replay_that_skips_idle_retries_ends_like_one_that_carries_them_out(
     tmp_path: Path, shape: tuple[int, int]

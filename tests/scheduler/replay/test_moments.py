@@ -66,6 +66,7 @@ def cluster_queue(name, gpus):
 # --- at -------------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["60-kube", "60-volcano"])
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("time", [60, 1500.5])
 def test_a_change_acts_as_the_same_event_would(policy, time):
@@ -92,6 +93,7 @@ def test_every_form_changes_a_table_at_its_time(at):
     assert queued(replay_trace("jobs.csv", options=options, load=2)) == [0, 570]
 
 
+@pytest.mark.quick(only=["fifo", "volcano", "kueue"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_an_added_job_waits_in_the_tables_scheduler(policy):
     seen = set()
@@ -256,6 +258,7 @@ def test_a_later_policys_bad_change_is_refused_before_any_replay(function, chang
     assert not [note for note in notes if "replaying" in note]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize("change", ["node.yaml", lambda engine: engine.apply("node.yaml")])
 def test_a_sweeps_cache_notices_a_changed_file(change, tmp_path):
     def longest_wait():
@@ -270,6 +273,7 @@ def test_a_sweeps_cache_notices_a_changed_file(change, tmp_path):
 # --- engine_at ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["fifo", "volcano"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_the_engine_says_why_a_job_of_the_results_waits(policy):
     waiting = replay_trace("jobs.csv", "1x8gpu", policy=policy).whole_jobs[1]
@@ -331,6 +335,7 @@ def test_a_copy_keeps_the_grace_period():
 # --- until ----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["kube", "volcano"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_until_holds_while_a_service_runs(policy):
     events = [(0, node("n1"), pod("chat")), (600, pod("search"))]

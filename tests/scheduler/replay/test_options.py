@@ -98,6 +98,7 @@ def test_a_run_folder_and_the_report_repeat_every_option(jobs, tmp_path, monkeyp
     assert gangsched_json(*command[1:]) == first
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize("as_value", [False, True])
 def test_all_three_functions_run_the_policy_and_the_time_given(jobs, as_value):
     given = {"nodes": "1x8gpu", "policy": "sjf", "until": timedelta(seconds=105)}
@@ -132,6 +133,7 @@ def test_a_misspelt_keyword_gets_a_suggestion(call, meant):
     assert isinstance(caught.value, TypeError)
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize("function", [replay_trace, compare, sweep])
 def test_notes_go_to_the_callback_in_place_of_stderr(jobs, function, capfd):
     notes = []

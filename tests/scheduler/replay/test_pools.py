@@ -201,7 +201,7 @@ def test_a_pool_cannot_grow_under_kueues_topology(size, submits, is_warned, dead
     assert [each["kind"] for each in summary.get("pool_deadlocks", ())] == deadlocks
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["manifest-1x1gpu"])
 @pytest.mark.parametrize("nodes", [None, "1x1gpu"])
 @pytest.mark.parametrize("first", ["2..2x8gpu", pool(min=2, max=2)], ids=["shape", "manifest"])
 def test_a_second_pool_does_not_change_the_outages_of_the_first(first, nodes):

@@ -98,6 +98,7 @@ def test_a_small_simulator_agrees(study, seed):
     assert parts(run) == pytest.approx(tuple(time.values()), abs=0.01)
 
 
+@pytest.mark.quick(seeds=[0, 1])
 @pytest.mark.parametrize("seed", range(18))
 def test_the_parts_of_the_gpu_time_add_up_to_the_capacity(seed):
     draw = random.Random(seed)
@@ -126,7 +127,7 @@ def test_restarts_take_as_long_as_theory_says():
     assert run.summary["completion_seconds"]["mean"] == pytest.approx(math.expm1(rate * duration) / rate, rel=0.03)
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(every=4)
 @pytest.mark.parametrize("gangs", ["tree", "flat", "none"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_roles_are_one_job_that_runs_for_its_longest_row(policy, gangs):
@@ -169,6 +170,7 @@ def test_a_flat_gang_can_start_without_one_of_its_roles():
     assert play(rows, "3x8gpu", gangs="flat").summary["deadlock"][0]["gpus_held"] == 24
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_job_without_a_gang_holds_its_gpus_until_its_peers_come(policy):
     run = play([job("a", 0, 3600, 3), job("b", 10, 3600, 3)], "4x8gpu", policy, gangs="none")
@@ -297,6 +299,7 @@ def test_an_empty_value_in_a_policy_restores_the_default():
     assert [row["gpu_held"] > 0 for row in table] == [True, False]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_compare_and_sweep_vary_the_options(tmp_path):
     trace, outages = tmp_path / "jobs.csv", tmp_path / "outages.csv"
     trace.write_text("submit,duration,gpus\n0,100,24\n1,100,24\n")

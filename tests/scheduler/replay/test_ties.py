@@ -52,7 +52,7 @@ def test_any_tied_rack_can_win(policy):
     assert len(placed) == 3
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "volcano", "kueue"])
 def test_each_job_arrives_whole_and_under_a_second_late(policy):
     def arrivals(seed):

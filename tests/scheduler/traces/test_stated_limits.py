@@ -101,6 +101,7 @@ def test_a_faithful_replay_has_no_warning(policy):
     assert warnings([job(gpus=8, start=0, node_count=1)] * 2, policy=policy) == ""
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_compare_and_sweep_keep_the_warnings(saved):
     trace = saved("submit,duration,gpus,gpu_type\n0,10,1,a100\n", "jobs.csv")
     compared = compare(trace, "1x8gpu", policies=["fifo", "easy"], seed=1).warnings

@@ -86,6 +86,7 @@ def test_kinds_that_come_and_go_are_forgotten_and_no_two_share_a_number(monkeypa
     assert len(cache._numbers) <= 32
 
 
+@pytest.mark.quick(only=["60"])
 @pytest.mark.parametrize("nodes", NODES)
 def test_mixed_shapes_repair_a_row_for_each_pod_and_shape_at_most(nodes: int) -> None:
     columns = columns_of(run(workloads.mixed_shapes, Sizes(nodes, 200)))
@@ -116,6 +117,7 @@ def test_a_touched_row_is_looked_at_again() -> None:
     assert column.refusals(None) is not kept
 
 
+@pytest.mark.quick(only=["60"])
 @pytest.mark.parametrize("nodes", NODES)
 def test_pods_that_differ_in_requests_make_only_the_columns_of_requests_anew(
     nodes: int, calls: Callable[[Any, str], list[int]]
@@ -132,6 +134,7 @@ def test_pods_that_differ_in_requests_make_only_the_columns_of_requests_anew(
     assert work(columns_of(trial)) == (0, 100)
 
 
+@pytest.mark.quick(only=["60-1", "60-3"])
 @pytest.mark.parametrize("trees", [1, 3])
 @pytest.mark.parametrize("nodes", NODES)
 def test_taking_a_tree_back_costs_what_it_had_placed(

@@ -370,6 +370,7 @@ def play(rows, plugins, settings, nodes=5, **options):
     return (summary["decisions_hash"], summary["cycles"]), len(reports)
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("seed", seeds(1, 12))
 @pytest.mark.parametrize(
     "plugins",
@@ -399,6 +400,7 @@ def test_a_replay_decides_as_the_plain_algorithm(plugins, seed):
     assert found == expected
 
 
+@pytest.mark.quick(only=["Normalizes"])
 @pytest.mark.parametrize("plugin", [Packs, Normalizes])
 def test_a_score_costs_no_retry_of_a_gang_that_partly_fits(plugin):
     """Small jobs change the cluster while the gang waits. Its skipped retries must not depend on that."""

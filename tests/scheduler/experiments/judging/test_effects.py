@@ -97,7 +97,8 @@ def test_the_interval_is_that_of_scipy_on_the_single_runs(seeds, tmp_path):
 
 def test_a_value_of_0_gives_differences():
     effect = paired_effect("queued_mean", values(10, [0, 10, 20], [10, 10]), values(70, [50, 70, 90], [70, 70]))
-    expected = scipy.stats.t.interval(0.95, 2, 60, math.sqrt(2 * np.var([50, 60, 70])))
+    margin = 4.302653 * math.sqrt(2 * np.var([50, 60, 70]))  # Student's t for 95 % and two degrees of freedom
+    expected = (60 - margin, 60 + margin)
     assert (effect["kind"], effect["ci_low"], effect["ci_high"]) == (
         "difference",
         *map(pytest.approx, expected, [1e-4] * 2),
@@ -176,6 +177,7 @@ def test_one_run_names_no_winner():
     assert "In this one replay" in repr(result)
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_of_two_single_runs_says_that_they_may_be_noise():
     jobs = [{"submit": 0, "duration": duration, "gpus": 8} for duration in (100, 10)]
     result = sweep(jobs, "1x8gpu", policies=["fifo", "sjf"], processes=1, cache=None, quiet=True)
@@ -282,7 +284,7 @@ def test_few_days_get_a_warning_and_resample_is_heeded():
     assert [row["resample"] for row in gangsched_json(*line.split())["resamples"]] == ["jobs"] * 2
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["jobs-1.5"])
 @pytest.mark.parametrize("load", [1, 1.5])
 @pytest.mark.parametrize("resample", ["days", "jobs"])
 def test_until_bounds_the_resamples(resample, load):

@@ -197,6 +197,7 @@ def test_a_row_whose_jobs_never_start_is_no_gainer():
     assert "big gains" not in text
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_what_was_not_judged_stands_under_the_verdict_and_fails_no_check():
     Path("late.csv").write_text("submit,duration,gpus\n0,10,1\n5,soon,1\n9000,10,1\n")
     line = ["compare", "late.csv", "--nodes=1x8gpu", "--lenient", "--until=1h", "--require=queued_max<=1m", "-j1"]
@@ -302,6 +303,7 @@ def test_the_report_opens_with_a_missed_goal_and_marks_only_a_clear_winner():
     assert not any("utilisation" in row.partition("</tr>")[0] for row in marked)
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_time_in_line_follows_the_released_columns():
     Path("small.csv").write_text("submit,duration,gpus\n0,1,1\n")
     text = gangsched("sweep", "small.csv", "jobs.csv", "--policy", "fifo", "-ocsv", "--per-run", "--no-cache").stdout

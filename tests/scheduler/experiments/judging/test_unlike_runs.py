@@ -77,6 +77,7 @@ def test_run_folders_follow_both_rules():
     assert [goal["met"] for goal in result.goals] == [True, False]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_does_not_compare_other_jobs():
     result = sweep([ROWS], "1x8gpu", policies=["fifo", MORE], require="queued_mean<=0.9x", seeds=1, processes=1)
     assert not result.goals_met
@@ -99,6 +100,7 @@ def test_free_nodes_meet_no_limit_on_the_cost():
     assert "240, but that leaves out nodes" in result.finding["sentences"][0]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize(
     ("policies", "cheapest"),
     [(["fifo", GROWN], None), ([GROWN, "fifo+nodes=2x8gpu"], "fifo+nodes=2x8gpu"), ([GROWN, "sjf" + GROWN[4:]], GROWN)],

@@ -234,6 +234,7 @@ CLUSTERS = [
 ]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize("trace, nodes", list(zip(TABLES, CLUSTERS, strict=True)))
 def test_sweep_takes_each_table_that_compare_takes(trace, nodes):
     (run,) = sweep(trace, nodes, policies="fifo").runs

@@ -31,6 +31,7 @@ def trace_with(config):
     return [{"gangsched_trace": 1, "config": config}, {"t": 0, "add": m.node("a")}]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize(
     ("study", "form"), [(compare, None), (sweep, None), (compare, iter), (compare, pd.DataFrame), (sweep, ReadOnce)]
 )

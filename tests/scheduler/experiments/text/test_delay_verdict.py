@@ -77,6 +77,7 @@ def test_the_winner_follows_the_delay():
     assert finding(outcome(sooner, later, seeds=3), None)["winner"] == "b"
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_goes_by_the_delay():
     text = sweep([JOBS], "1x8gpu", policies=POLICIES, processes=1, quiet=True).text()
     assert lines_of(text)[0].startswith("POLICY RUNS MEAN DELAY P90 DELAY")

@@ -202,6 +202,7 @@ def test_the_short_text_does_not_repeat_a_loser_for_each_run():
     assert (sentence in result.text(), sentence in result.text(wide=True)) == (False, True)
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_names_the_prices_also_from_its_cache(tmp_path):
     jobs = [job | {"queue": f"q{job['gpus']}"} for job in JOBS]
     sentence = (
@@ -224,6 +225,7 @@ def test_a_sweep_names_the_prices_also_from_its_cache(tmp_path):
     assert sentence in html.unescape((tmp_path / "r.html").read_text())
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_slow_gpus_win_a_comparison_and_a_sweep_only_with_their_price():
     assert compare(OVERLAPPING, **ON_SLOW_GPUS).finding["sentences"][0].endswith(f"but {COMPLETION} grows.")
     for order, against in ((1, "the first setting (1x8gpu,model=H100"), (-1, "1x8gpu,model=H100")):

@@ -80,7 +80,7 @@ def test_samples_give_the_pods_of_a_whole_expansion(shape, seed, tmp_path, monke
     assert sampled == pods()
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["job-Indexed"])
 @pytest.mark.parametrize("mode", ["Indexed", "NonIndexed"])
 @pytest.mark.parametrize("shape", ["job", "gang", "volcano", "job set"])
 def test_the_work_of_expanding_is_linear_in_the_completions(shape, mode, tmp_path):

@@ -36,6 +36,7 @@ def test_a_leader_with_its_own_selector(selector):
     assert warned(cluster(job_set(leader, worker)), "set", "the leader's own") == [bool(selector)] * 2
 
 
+@pytest.mark.quick(only=["5-False", "500-True"])
 @pytest.mark.parametrize("waits_first", [False, True])
 @pytest.mark.parametrize("seconds", [5, 500])
 def test_a_job_that_waits_beside_a_finished_pod_set(seconds, waits_first):

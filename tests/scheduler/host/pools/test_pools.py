@@ -170,6 +170,7 @@ def test_a_pod_avoids_an_unneeded_node_and_clears_its_taint():
 # --- copies -----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["95"])
 @pytest.mark.parametrize("time", [0, 35, 95, 250, 310])
 def test_a_fork_and_a_checkpoint_go_on_alike(time, tmp_path):
     def story(engine):

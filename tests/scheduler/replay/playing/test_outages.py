@@ -122,6 +122,7 @@ def minutes(replay):
     return {job["name"]: (job["placed"] // 60, job["finished"] // 60) for job in replay.jobs}
 
 
+@pytest.mark.quick(only=["kube", "easy"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_cordon_lets_jobs_end_and_starts_none(policy):
     jobs = [row("short", "08:00", "2h"), row("long", "08:00", "4h"), row("late", "10:30", "10m")]
@@ -237,6 +238,7 @@ def failing_hourly(monkeypatch):
     return play
 
 
+@pytest.mark.quick(only=["1"])
 @pytest.mark.parametrize("nodes", [1, 2])
 def test_the_replay_gives_up_after_too_many_outages(failing_hourly, nodes):
     summary = failing_hourly((0, 900 * HOUR, 8), nodes=f"{nodes}x8gpu").summary

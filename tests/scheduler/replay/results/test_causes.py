@@ -70,6 +70,7 @@ def test_no_job_waits():
     assert "No job was queued." in repr(run)
 
 
+@pytest.mark.quick(every=3)
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_full_cluster_is_capacity_under_every_policy(policy):
     found = causes([WIDE | dict(submit=0), WIDE | dict(name="next", duration=9000)], "1x8gpu", policy=policy)
@@ -277,7 +278,7 @@ def by_brute_force(run, racks):
     return +in_line, +idle
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(only=["1-fifo-False"])
 @pytest.mark.parametrize(
     "policy, racks",
     [
@@ -301,7 +302,7 @@ def test_random_traces_against_brute_force(policy, racks, traces):
         )
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["kube", "kueue"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_the_causes_add_up_to_the_time_in_line(policy):
     jobs = [job | {"priority": at % 3} for at, job in enumerate(random_jobs(7))]
@@ -321,7 +322,7 @@ def test_the_causes_add_up_to_the_time_in_line(policy):
     assert sum(taken(whole, "idle_gpu_seconds").values()) <= run.summary["gpu_seconds"]["idle"] + 0.01
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["easy"])
 @pytest.mark.parametrize("policy", ["fifo", "strict-fifo", "sjf", "easy", "drf"])
 def test_both_paths_agree(policy):
     draw = random.Random(3)

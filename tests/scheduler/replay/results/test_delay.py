@@ -174,6 +174,7 @@ def test_the_redone_time_of_a_tree_is_the_sum_of_its_leaves():
 UNUSED = {"a group": [group("g", 2)], "a tree": [composite("t", 1), group("g", 2, "t")]}
 
 
+@pytest.mark.quick(only=["a group-fifo", "a tree-volcano"])
 @pytest.mark.parametrize("policy", ["fifo", "volcano"])
 @pytest.mark.parametrize("objects", UNUSED.values(), ids=UNUSED)
 def test_a_native_group_that_never_gets_a_pod_is_no_job(objects, policy, tmp_path):

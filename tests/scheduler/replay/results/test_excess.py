@@ -80,6 +80,7 @@ def test_compare_gives_the_excess_an_interval_and_goals():
     assert [(goal["limit"], goal["met"]) for goal in result.goals] == [(122400, True), (30 * HOUR, False)]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_without_gpus_has_the_excess_of_cpus():
     node = make_node("n").capacity(cpu=8, pods=110).obj()
     result = sweep([one_day(cpus=4, gpus=0)], [[node]], policies=["fifo", "drf"], processes=1, quiet=True)
@@ -123,6 +124,8 @@ def test_the_engine_gives_each_queues_dominant_share(policy):
     assert [shares[name] for name in "abc"] == [(0.2, "cpu"), (0.375, GPU), (0, "")]
 
 
+@pytest.mark.quick(only=["False"])
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize("full_engine", [False, True])
 def test_excesses_by_two_rules_are_not_judged(full_engine):
     def in_department(name):

@@ -109,6 +109,7 @@ def test_a_column_of_the_trace_keeps_its_name(tmp_path):
         assert [(row["queued"], row["job_queued"]) for row in rows] == [("own", 3600), ("own", 0)]
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", range(6))
 def test_it_equals_the_time_below_the_minimum(tmp_path, seed):
     draw = random.Random(seed).randint

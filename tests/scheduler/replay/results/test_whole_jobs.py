@@ -142,6 +142,7 @@ def test_the_summary_counts_the_tree_and_lists_its_optional_gang_apart():
     assert run.summary["bounded_slowdown"]["max"] == 2
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_does_not_miss_a_goal_for_an_optional_gang():
     trace = write(Path("t.jsonl"), added(0, HALF))
     result = sweep(trace, "1xcpu=4", policies=["fifo"], require="queued_max<=1s", processes=1)

@@ -396,6 +396,7 @@ def test_each_form_counts_the_earlier_runs_of_a_job_that_resumes(tmp_path, form)
     assert ("b", 20, 90) in rows(run, "duration")
 
 
+@pytest.mark.quick(only=["workloads", "dump"])
 @pytest.mark.parametrize("form", FORMS)
 def test_a_queue_whose_jobs_all_wait_has_a_row_and_misses_its_goal(tmp_path, form):
     queues = [kueue.kueue("ResourceFlavor", "a"), *kueue.queue("a", 32), *kueue.queue("b", 32), *kueue.queue("c", 16)]
@@ -436,6 +437,7 @@ def test_a_job_of_several_pods_waits_until_its_last_pod_starts(tmp_path, form):
     assert run.summary["causes"]["capacity"]["job_seconds"] == 60
 
 
+@pytest.mark.quick(only=["workloads"])
 @pytest.mark.parametrize("form", ["workloads", "dump", "dump without jobs"])
 def test_a_resample_moves_the_waiting_jobs_too_and_keeps_the_time_that_a_job_ran(tmp_path, form):
     day = 86_400

@@ -38,6 +38,7 @@ def times(trace, nodes="1x8gpu", **options):
     return sorted((job["created"], job["wait"], job["queued"], job["finished"]) for job in jobs)
 
 
+@pytest.mark.quick(only=["options0", "options3"])
 @pytest.mark.parametrize("options", [{}, {"seed": 1, "resample": "days"}, {"seed": 2, "resample": "days"}, {"seed": 3}])
 def test_a_list_gives_the_waits_of_its_table(options):
     of_list = times(saved([each for row in ROWS for each in job_with_pods(**row)]), **options)

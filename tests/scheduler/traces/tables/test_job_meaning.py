@@ -67,7 +67,7 @@ def test_a_job_fills_nodes_of_unequal_size(policy, cpus):
     assert waits([slurm(f"cpu={sum(cpus)},node={len(cpus)}")], nodes_with("cpu", *cpus), policy=policy)[0] in (0, 1)
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["easy"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_count_of_processors_or_gpus_runs_on_any_cluster_that_has_them(policy):
     draw = random.Random(1)

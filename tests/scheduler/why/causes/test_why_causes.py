@@ -50,6 +50,7 @@ def test_queue_or_capacity(scheduler, size, queue, cause, remedy):
     assert (answer.cause, (answer.remedies[0].kind, answer.remedies[0].count)) == (cause, remedy)
 
 
+@pytest.mark.quick(only=["b-queue-default-scheduler", "a-capacity-volcano"])
 @both
 @pytest.mark.parametrize(("holder", "cause"), [("b", "queue"), ("a", "capacity")])
 def test_a_full_cluster_is_the_queues_fault_only_if_another_has_borrowed(scheduler, holder, cause):
@@ -104,6 +105,7 @@ def test_two_causes_take_a_pair_of_changes(scheduler):
     assert [(step.kind, step.count) for step in pair.steps] == [("remove-gates", None), ("add-nodes", 1)]
 
 
+@pytest.mark.quick(only=["default-scheduler"])
 @both
 def test_three_causes_take_three_changes(scheduler):
     (pair,) = cluster(*gang("g", 5, scheduler, "missing", scheduling_gates=("hold",))).why("g").remedies

@@ -75,6 +75,7 @@ def test_a_plugin_that_never_finds_the_job_ready():
     assert "job_ready" in answer.summary
 
 
+@pytest.mark.quick(only=["default-scheduler"])
 @both
 def test_a_pod_that_wants_a_rack_of_its_own_gets_a_node_in_a_new_rack(scheduler):
     pods = make_pods(2, "p").label("app", "x").anti_affinity("rack", {"app": "x"}).requests(cpu=5).scheduler(scheduler)

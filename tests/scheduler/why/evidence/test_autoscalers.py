@@ -219,6 +219,7 @@ def test_a_snapshot_reads_the_status_where_it_may(may_read):
     assert any("cluster-autoscaler-status" in str(note) for note in told) != may_read
 
 
+@pytest.mark.quick(only=["max total nodes in cluster reached-1", "1 max cluster cpu limit reached-4"])
 @pytest.mark.parametrize("most", [1, 4])
 @pytest.mark.parametrize("limit", ["max total nodes in cluster reached", "1 max cluster cpu limit reached"])
 def test_no_maximum_of_a_pool_lifts_a_limit_of_the_cluster(limit, most):

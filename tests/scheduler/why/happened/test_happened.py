@@ -313,6 +313,7 @@ BATCH_JOBS = {"waiting": job("j", 3, scheduling=None), "finished": failed(name="
 VOLCANO_JOBS = {"waiting": vcjob("j", 2), "finished": dumped(vcjob("j"), state={"phase": "Failed"})}
 
 
+@pytest.mark.quick(only=["waiting-finished", "finished-waiting"])
 @pytest.mark.parametrize("batch", BATCH_JOBS)
 @pytest.mark.parametrize("volcano", VOLCANO_JOBS)
 def test_each_listed_name_leads_back_to_its_own_kind_of_job(batch, volcano):

@@ -127,6 +127,7 @@ def test_a_younger_pod_of_the_same_priority_may_take_a_new_node(priority, nodes)
     assert next(each.count for each in remedies if each.kind == "add-nodes") == nodes
 
 
+@pytest.mark.quick(only=["manifest-1", "pod-1xcpu=32,pods=9"])
 @pytest.mark.parametrize("nodes", ["1", "1xcpu=32,pods=9"])
 @pytest.mark.parametrize("known_by", ["manifest", "pod"])
 def test_added_nodes_run_the_daemon_sets(known_by, nodes):

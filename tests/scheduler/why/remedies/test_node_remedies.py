@@ -194,6 +194,7 @@ def exclusive_set(name, replicas=1):
     return obj("jobset.x-k8s.io/v1alpha2", "JobSet", name, meta, spec={"replicatedJobs": jobs})
 
 
+@pytest.mark.quick(only=["1-in a new block domain-full", "2-in 2 new block domains of up to 3 nodes-with room"])
 @pytest.mark.parametrize("nodes", [3, 9], ids=["full", "with room"])
 @pytest.mark.parametrize(
     ("replicas", "where"), [(1, "in a new block domain"), (2, "in 2 new block domains of up to 3 nodes")]

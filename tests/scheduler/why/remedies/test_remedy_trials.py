@@ -187,7 +187,7 @@ CASES = {
 }
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["one node-3-2", "two causes-5-5"])
 @pytest.mark.parametrize(
     ("case", "if_small", "if_large"),
     [

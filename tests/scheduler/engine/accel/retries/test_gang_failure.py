@@ -74,7 +74,7 @@ def story(seed, *, idle, logged, **options):
     return seen, sorted(log.sink.getvalue().splitlines())
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["always counted-0-default"])
 @pytest.mark.parametrize("options", OPTIONS)
 @pytest.mark.parametrize("seed", seeds(2, 40))
 def test_gangs_end_as_if_every_retry_ran(seed, options, few_pods):
@@ -84,7 +84,7 @@ def test_gangs_end_as_if_every_retry_ran(seed, options, few_pods):
     assert story(seed, idle=True, logged=False, **OPTIONS[options]) == (plain, [])
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["counted in a backlog-0-pods"])
 @pytest.mark.parametrize("column", ["pods", "nodes"])
 @pytest.mark.parametrize("seed", seeds(3, 40))
 def test_a_replay_gives_the_same_summary(seed, column, few_pods):

@@ -64,7 +64,7 @@ def play(path, rows, order, *, idle, until=None, shares=True):
     return (result.decisions_hash, result.tries, result.end, result.waiting, conditions, lines), player.tries
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["few-undeclared"])
 @pytest.mark.parametrize("order", ORDERS)
 @pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 30), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_skipping_changes_nothing(tmp_path, order, seeds):

@@ -61,6 +61,7 @@ def test_a_cut_part_and_a_versioned_table_are_refused():
         jobs("jobs")
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_folders_work_for_nodes_run_folders_compare_and_sweep():
     write("jobs/2026/01/0.parquet", JOBS)
     write("nodes/model=a100/0.parquet", {"name": ["n"], "gpus": [8]})
