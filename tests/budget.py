@@ -1,5 +1,6 @@
 """How much the default run and CI test. ``-m slow`` and ``--hypothesis-profile=thorough`` do the rest."""
 
+import os
 from collections import defaultdict
 from math import ceil
 
@@ -10,6 +11,9 @@ from hypothesis.stateful import run_state_machine_as_test
 
 QUICK_SHARE_OF_SEEDS = 1 / 4
 MAX_CASES_OF_A_WHOLE_GRID = 5
+
+IN_FULL = bool(os.environ.get("GANGSCHED_FULL_TESTS"))
+"""Whether each test does as much as in CI: more examples and steps, and job-level replays on both paths."""
 
 is_default_run = False
 """Whether this run leaves out all slow cases. ``conftest.py`` sets it before the tests are collected."""
@@ -90,6 +94,11 @@ def first(quick, values):
 def in_ci(*values):
     """Make a parameter row that CI runs and the default run leaves out, such as a larger size of a quick case."""
     return pytest.param(*values, marks=(pytest.mark.slow, pytest.mark.slow_in_ci))
+
+
+def steps(quick, in_full):
+    """Choose the length of a random test's loop: ``quick`` by default, and ``in_full`` in CI."""
+    return in_full if IN_FULL else quick
 
 
 def examples(thorough):

@@ -22,10 +22,7 @@ from gangsched.replay.job_level import allow_list
 from gangsched.replay.notes import Notes
 from gangsched_framework import registry
 from tests import budget
-from tests.budget import quick_cases
-
-IN_FULL = bool(os.environ.get("GANGSCHED_FULL_TESTS"))
-"""Whether each test does as much as in CI: more Hypothesis examples, and job-level replays on both paths."""
+from tests.budget import IN_FULL, quick_cases
 
 # A busy machine is no failure: what costs too much is counted in steps or processor time, never by the clock.
 settings.register_profile("quick", deadline=None, max_examples=20 if IN_FULL else 6, derandomize=True)

@@ -100,6 +100,7 @@ def test_past_use_equals_a_count_of_each_run_although_no_queue_ever_waits(copied
     assert (sort_of(engine).past.seconds("unknown", GPU), sort_of(engine).accounts.capacity(GPU)) == (0, 16)
 
 
+@pytest.mark.quick(only=["0-b-backoff", "2-a-on-release"])
 @pytest.mark.parametrize("retry", ["backoff", "on-release"])
 @pytest.mark.parametrize("idle_days, first", [(0, "b"), (2, "a")])
 def test_the_queue_with_less_decayed_use_goes_first(idle_days, first, retry):

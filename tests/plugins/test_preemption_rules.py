@@ -56,6 +56,7 @@ class AtMostTwo(Preemption):
         return running[:2]
 
 
+@pytest.mark.quick(only=["4-victims0-pod", "6-victims1-gang"])
 @both_points
 @pytest.mark.parametrize(("gpus", "victims"), [(4, ["p0", "p1"]), (6, [])])
 def test_a_rule_can_count_its_victims(size, gpus, victims):

@@ -146,6 +146,7 @@ def test_whatif_reads_the_quotas_for_a_configuration_that_adds_the_plugin(files)
 TABLE = ("jobs.csv", "--nodes", "2x8gpu", "--queues", "quotas.yaml")
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo"])
 def test_in_a_table_a_jobs_queue_is_its_namespace(files, policy):
     summary = gangsched_json("replay", *TABLE, "--columns", "queue=team", "-c", "helm.yaml", "--policy", policy)

@@ -13,7 +13,7 @@ from hypothesis import HealthCheck, note, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from tests.budget import examples, run_machine, seeds
+from tests.budget import examples, run_machine, seeds, steps
 from tests.properties import drive
 from tests.properties.cores import draw_cores, small_limits
 from tests.properties.objects import Variety
@@ -82,7 +82,7 @@ def test_seeded_worlds_hold(seed: int) -> None:
 
 
 def test_the_same_seed_tells_the_same_story() -> None:
-    one, other = (drive.tell_world(7, 3, range(200), oracle=False) for _ in range(2))
+    one, other = (drive.tell_world(7, 3, range(steps(60, 200)), oracle=False) for _ in range(2))
     assert one.told == other.told
     assert one.core.queue_state() == other.core.queue_state()
 

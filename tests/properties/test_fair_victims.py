@@ -13,6 +13,7 @@ from gangsched.host.kueue.preemption import Preemptor, restore
 from gangsched.host.kueue.quota import Queue, build_trees
 from gangsched.host.kueue.workload import Workload
 from gangsched.manifests.kueue.store import READERS
+from tests.budget import steps
 
 FLAVORS, RESOURCES = ("a", "b"), ("gpu", "memory")
 STRATEGIES = ((FINAL_SHARE, INITIAL_SHARE), (FINAL_SHARE,), (INITIAL_SHARE,))
@@ -143,7 +144,7 @@ class NaiveSearch:
 @pytest.mark.parametrize("seed", range(4))
 def test_the_fast_the_plain_and_a_naive_search_find_the_same_victims(seed):
     draw, seen = Random(seed), Counter()
-    for _ in range(150):
+    for _ in range(steps(75, 150)):
         strategies = draw.choice(STRATEGIES)
         for preemptor in preemptors(draw):
             expected = NaiveSearch(preemptor).victims(strategies)

@@ -12,6 +12,7 @@ from gangsched.config.policies import POLICIES
 from gangsched_framework.durations import DURATION
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod_group, make_pods
+from tests import budget
 from tests.properties.cores import draw_cores, small_limits
 from tests.properties.fair_story import FAIR_RULES, TIERS, FairStory, fair_cores
 from tests.properties.objects import Variety, one_in
@@ -67,7 +68,7 @@ def fair_story(way, tiers, seed, steps):
 
 @pytest.mark.parametrize("way", ["fork", *(pytest.param(way, marks=pytest.mark.slow) for way in ("pickle", "save"))])
 def test_copies_decide_like_a_core_that_never_forked(way):
-    counts = [plain_story(way, seed, 120) for seed in range(4)]
+    counts = [plain_story(way, seed, 120) for seed in range(budget.steps(2, 4))]
     assert all(sum(each.get(what, 0) for each in counts) > 3 for what in ("copies", "cycles", "bindings"))
 
 

@@ -129,6 +129,7 @@ def test_nodes_are_deleted_under_backfill(seed):
     assert history(seed, nodes, policy=policy) == history(seed, nodes, policy=policy, accelerators=False)
 
 
+@pytest.mark.quick(only=["False-easy", "True-conservative"])
 @pytest.mark.parametrize("policy", ["easy", "conservative"])
 @pytest.mark.parametrize("has_running_member", [False, True])
 def test_a_retry_that_ends_in_an_error_for_a_deleted_node_is_not_skipped(has_running_member, policy):

@@ -7,6 +7,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched.host.kueue import controller
+from tests.budget import steps
 from tests.kueue_manifests import GPU, configuration, flavor, job, kueue, node, priority_class, queue
 
 SECOND = 10**9
@@ -104,7 +105,7 @@ def test_a_story(seed, tmp_path, monkeypatch):
     monkeypatch.setattr(controller, "run_cycle", checked_cycle)
     engines = [engine := Engine()]
     engine.apply(story.setup())
-    for number in range(40):
+    for number in range(steps(20, 40)):
         if number % 10 == 5:
             engine.save(tmp_path / "checkpoint")
             engines = [engine, engine.fork(), Engine.load(tmp_path / "checkpoint")]

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 
 from gangsched import Engine
+from tests.budget import steps
 from tests.kueue_manifests import (
     BLOCK,
     GPU,
@@ -114,7 +115,7 @@ def test_a_story(seed, tmp_path):
     story = Story(seed)
     engines = [engine := Engine()]
     engine.apply(story.setup())
-    for number in range(40):
+    for number in range(steps(20, 40)):
         if number % 10 == 5:
             engine.save(tmp_path / "checkpoint")
             engines = [engine, engine.fork(), Engine.load(tmp_path / "checkpoint")]

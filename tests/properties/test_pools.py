@@ -25,6 +25,7 @@ def draw(seed):
     return rng, rows, options | ({"mtbf": "2h", "repair": 200} if rng.random() < 0.3 else {})
 
 
+@pytest.mark.quick(seeds=[0])
 @pytest.mark.parametrize("seed", seeds(6, 60))
 def test_a_pool_of_one_size_decides_as_fixed_nodes_do(seed):
     rng, rows, options = draw(seed)

@@ -95,6 +95,7 @@ def life(seed: int) -> tuple[Restarting, list[CycleReport]]:
     return restarting, reports
 
 
+@pytest.mark.quick(seeds=[0, 1])
 @pytest.mark.parametrize("seed", seeds(20, WORLDS))
 def test_nobody_evicts_again_unless_it_was_bound_or_a_peer_took_its_room(seed: int) -> None:
     restarting, reports = life(seed)

@@ -93,6 +93,7 @@ def test_a_running_job_grows_by_one_pod_or_by_one_child_at_its_minimum_while_ano
     assert turns > 1
 
 
+@pytest.mark.quick(seeds=[1])
 @pytest.mark.parametrize("seed", seeds(8, 100))
 def test_elastic_gangs_in_racks_end_near_their_weighted_shares(seed):
     rng = Random(seed)

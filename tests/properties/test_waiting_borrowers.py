@@ -11,7 +11,7 @@ from gangsched.host.kueue.flavors import Assigner
 from gangsched.host.kueue.workload import PodSet, Workload
 from gangsched.manifests.kueue.objects import Flavor
 from gangsched_framework.testing import make_pod
-from tests.budget import seeds
+from tests.budget import seeds, steps
 from tests.properties.test_fair_victims import FLAVORS, RESOURCES, full_tree
 from tests.properties.test_single_searches import story
 
@@ -26,7 +26,7 @@ def head(draw):
 def test_the_full_judgement_fails_too():
     assigner = Assigner({name: Flavor(name, {}, (), ()) for name in FLAVORS}, KueueConfig(), oracle=False)
     draw, passed_over = Random(1), 0
-    for queue in (each for _ in range(150) for each in full_tree(draw)):
+    for queue in (each for _ in range(steps(75, 150)) for each in full_tree(draw)):
         queue.spec = evolve(queue.spec, preempts_while_borrowing=draw.random() < 0.2)
         for workload in (head(draw) for _ in range(4)):
             if assigner.must_wait_to_borrow(workload, queue):

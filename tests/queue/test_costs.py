@@ -64,6 +64,7 @@ def test_a_gang_whose_quorum_comes_and_goes_asks_a_fixed_number_of_questions(siz
     assert questions(cluster) <= 10 * 4 * 12
 
 
+@pytest.mark.quick(only=["50"])
 @pytest.mark.parametrize("size", SIZES)
 def test_a_gang_whose_minimum_rises_and_falls_asks_a_fixed_number_of_questions(size: int) -> None:
     cluster = filled(size, 1)
@@ -78,6 +79,7 @@ def test_a_gang_whose_minimum_rises_and_falls_asks_a_fixed_number_of_questions(s
     assert questions(cluster) <= 10 * 20
 
 
+@pytest.mark.quick(only=["50"])
 @pytest.mark.parametrize("size", SIZES)
 def test_a_gang_of_which_some_pods_are_gated_asks_a_fixed_number_of_questions_per_pod(size: int) -> None:
     cluster = Cluster()
@@ -90,6 +92,7 @@ def test_a_gang_of_which_some_pods_are_gated_asks_a_fixed_number_of_questions_pe
     assert questions(cluster) <= 16 * size
 
 
+@pytest.mark.quick(only=["50"])
 @pytest.mark.parametrize("size", SIZES)
 def test_a_pod_asks_nothing_of_the_gangs_it_does_not_belong_to(size: int) -> None:
     cluster = Cluster()
@@ -102,6 +105,7 @@ def test_a_pod_asks_nothing_of_the_gangs_it_does_not_belong_to(size: int) -> Non
     assert questions(cluster) <= 8
 
 
+@pytest.mark.quick(only=["50"])
 @pytest.mark.parametrize("size", SIZES)
 def test_an_event_asks_only_the_pods_whose_rejectors_registered_it(size: int) -> None:
     cluster = Cluster()
@@ -200,6 +204,7 @@ class Counted(int):
     __hash__ = int.__hash__
 
 
+@pytest.mark.quick(only=["50"])
 @pytest.mark.parametrize("size", SIZES)
 def test_an_entity_comes_and_goes_with_a_logarithm_of_comparisons(size: int) -> None:
     heap = EntityHeap(lambda entity: (Counted(entity.timestamp),))

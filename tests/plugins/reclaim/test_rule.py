@@ -177,6 +177,7 @@ def with_quota(name, **amounts):
     return Queue(name, deserved={GPU if key == "gpu" else key: count * 10**9 for key, count in amounts.items()})
 
 
+@pytest.mark.quick(only=["proportion", "drf"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_small_job_takes_its_share_from_larger_ones(policy):
     first = [*FOUR_NODES, *(single(f"old{n}", "a", 8).obj() for n in range(4))]
@@ -185,6 +186,7 @@ def test_a_small_job_takes_its_share_from_larger_ones(policy):
     assert "default/new" in engine.bindings
 
 
+@pytest.mark.quick(only=["proportion", "drf"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_queue_keeps_its_only_job(policy):
     assert evicted(reclaim([*TWO_QUEUES, *gang("old", "a", 8, 8)], [single("new", "b").obj()], policy=policy)[1]) == []

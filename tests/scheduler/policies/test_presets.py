@@ -106,7 +106,7 @@ def test_jobs_that_do_not_start_say_why():
     assert "NoBackfill keeps it behind podgroup/default/job-000003" in behind["why"]
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["fifo", "drf"])
 @pytest.mark.parametrize("policy", BATCH + FAIR)
 def test_a_release_costs_no_cycle_for_the_jobs_that_keep_waiting(policy):
     jobs = table(*((0, 10 + at, (1, 3, 8, 12)[at % 4]) for at in range(60)))

@@ -79,6 +79,7 @@ def test_the_row_with_the_most_matches_wins_also_on_columns_that_the_replay_read
     assert not [note for note in notes if "warning" in note or "not read" in note]
 
 
+@pytest.mark.quick(only=["-200-easy", "H100-2-conservative"])
 @pytest.mark.parametrize("policy", ["easy", "conservative"])
 @pytest.mark.parametrize(("model", "start"), [("", 200), ("H100", 2)])
 def test_backfill_plans_with_the_slowest_node_that_a_job_may_get(policy, model, start):

@@ -33,6 +33,7 @@ def test_an_added_job_may_name_a_new_queue(policy, tmp_path):
     assert "default/p" in engine.bindings
 
 
+@pytest.mark.quick(only=["job-000001-volcano", "job-000001-0-fifo"])
 @pytest.mark.parametrize("policy", ["volcano", "fifo"])
 @pytest.mark.parametrize("target", ["job-000001", "job-000001-0"])
 def test_a_failed_job_keeps_nothing(policy, target):

@@ -140,6 +140,7 @@ def test_a_philly_table_keeps_the_names_of_its_queues(tmp_path):
     assert [row["queue"] for row in replay_trace(path, "1x8gpu").jobs] == ["1.0", "1"]
 
 
+@pytest.mark.quick(only=["None", "volcano"])
 @pytest.mark.parametrize("policy", [None, "fifo", "easy", "volcano"])
 def test_a_recording_schedules_the_pods_of_every_scheduler(policy, tmp_path):
     names = ("default-scheduler", "other", "volcano")

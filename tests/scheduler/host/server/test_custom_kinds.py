@@ -301,6 +301,7 @@ class BannedLast:
         return (int(self.bans.get(job.pods[0].name) is not None), job.sequence)
 
 
+@pytest.mark.quick(only=["False-kube", "True-fifo"])
 @pytest.mark.parametrize("policy", ["kube", "fifo"])
 @pytest.mark.parametrize("forked", [False, True])
 def test_the_queue_is_sorted_again_when_an_object_changes(policy, forked):

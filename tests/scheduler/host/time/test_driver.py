@@ -208,6 +208,7 @@ def test_a_run_ends_although_a_pod_at_permit_is_preempted_again_and_again(go, ha
         assert any("pod/default/high is nominated" in each for each in engine.warnings)
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["fifo", "kube"])
 def test_a_replay_ends_in_that_loop_too(tmp_path, policy):
     events = [add(0, node("a")), add(0, QUOTA), add(0, job("low", 1, template(4, 0))), add(2, OVER_QUOTA)]

@@ -132,6 +132,7 @@ def test_a_cordon_lets_jobs_end_and_starts_none(policy):
     assert found.summary["failures"] == {"outages": 2, "jobs_stopped": 1, "lost_gpu_seconds": lost}
 
 
+@pytest.mark.quick(only=["kube", "easy"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_cordon_leaves_the_other_nodes_to_the_jobs(policy):
     jobs = [row("first", "08:00", "1m"), row("a", "09:30", "20m"), row("b", "09:31", "20m")]

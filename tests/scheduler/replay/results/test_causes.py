@@ -117,6 +117,7 @@ def test_gpus_of_another_model_are_neither_capacity_nor_wanted(full_engine):
     assert causes(jobs, nodes, "idle_gpu_seconds", **options) == {"capacity": 200}
 
 
+@pytest.mark.quick(only=["fifo", "volcano"])
 @pytest.mark.parametrize("policy", ["fifo", "kube", "volcano"])
 def test_a_job_that_fits_only_across_racks(policy):
     jobs = [dict(submit=0, duration=time, gpus=8) for time in (1000, 100, 1000, 100)]

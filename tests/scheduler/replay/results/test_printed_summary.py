@@ -108,6 +108,7 @@ def test_the_queues_of_a_long_replay_count_hours():
     ]
 
 
+@pytest.mark.quick(only=["gpus-1x8gpu-False", "cpu-1xcpu=8-True"])
 @pytest.mark.parametrize("full_engine", [False, True])
 @pytest.mark.parametrize(("resource", "nodes"), [("gpus", "1x8gpu"), ("cpu", "1xcpu=8")])
 def test_the_cluster_is_called_idle_only_if_it_was_while_jobs_were_queued(resource, nodes, full_engine):

@@ -75,6 +75,7 @@ def test_a_comparison_lists_the_slip_below_its_verdict(tmp_path):
 # --- pods that never end ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["None", "volcano"])
 @pytest.mark.parametrize("policy", [None, "fifo", "volcano", "kueue"])
 def test_pods_that_run_for_ever_are_counted_if_another_is_never_placed(tmp_path, policy):
     events = [*at_start(pod("first", "2"), pod("second", "2")), add(9, pod("late", duration="5s"))]

@@ -73,6 +73,7 @@ def test_a_resample_swaps_whole_days_but_not_services_or_bound_pods():
     ]
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["fifo", "drf"])
 def test_a_resample_decides_like_the_trace_that_is_written_in_that_order(policy):
     def decisions(arrivals, **options):

@@ -31,6 +31,7 @@ def nodes_with(resource, *amounts):
     return [{"name": f"n{at}", resource: amount} for at, amount in enumerate(amounts)]
 
 
+@pytest.mark.quick(only=["volcano", "fifo"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_the_nodes_of_a_job_differ_but_other_jobs_share_them(policy):
     run = replay_trace([slurm("cpu=3,node=3")] * 2, nodes_with("cpu", 64, 2, 2), policy=policy)
@@ -82,6 +83,7 @@ def test_a_count_of_processors_or_gpus_runs_on_any_cluster_that_has_them(policy)
         )
 
 
+@pytest.mark.quick(only=["volcano", "fifo"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_the_small_last_pod_of_a_wide_job_leaves_the_large_nodes_to_the_others(policy):
     assert waits([job(cpu=84)], nodes_with("cpu", *[8] * 10, 4), policy=policy)[0] in (0, 1)
@@ -92,6 +94,7 @@ def test_pods_of_eight_gpus_stay_where_they_fit():
     assert [pod["gpus"] for pod in run.pods] == [8, 4]
 
 
+@pytest.mark.quick(only=["volcano", "fifo"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_job_stays_in_its_partition(policy, capsys):
     nodes = [dict(name="a", cpu=64, partition="big"), dict(name="b", cpu=4, partition="small*,big")]

@@ -261,6 +261,7 @@ def test_a_job_behind_the_head_of_a_strict_queue_is_told_why_that_waits():
     assert found.details[0].startswith("Kueue does not admit job/default/first, which goes first: it needs 8 GPUs")
 
 
+@pytest.mark.quick(seeds=[0, 1, 2])
 @pytest.mark.parametrize("seed", range(25))
 def test_the_reported_protections_agree_with_the_search_for_victims(seed):
     """If no rule protects the holders of enough quota, Kueue would have preempted them."""
