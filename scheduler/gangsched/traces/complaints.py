@@ -38,7 +38,7 @@ class Complaints:
     _warnings: int = 0
     last_warned_line: int = field(default=0, init=False, eq=False)
     _defer: Callable[[Callable[[], None]], None] | None = field(default=None, init=False, eq=False)
-    open_files: ExitStack[None] = field(factory=ExitStack, init=False, eq=False, repr=False)
+    open_files: ExitStack[None] = field(factory=ExitStack[None], init=False, eq=False, repr=False)
 
     @property
     def name(self) -> str:
