@@ -27,7 +27,7 @@ def test_a_file_is_named_where_it_decides() -> None:
     rows = [line.split() for line in gangsched("config", "view", "-c", file).stdout.splitlines()]
     (backoff,) = (row for row in rows if row[:1] == ["podMaxBackoffSeconds"])
     assert backoff[1] == "3600"
-    assert backoff[2].startswith(f"{file}:")
+    assert " ".join(backoff[2:]).startswith(f"{file}:")  # the path may have a space
     (fit,) = (row for row in rows if row[1:2] == ["NodeResourcesFit"])
     assert fit[4] == "scoringStrategy={type:MostAllocated,resources:[{name:nvidia.com/gpu,weight:1}]}"
 
