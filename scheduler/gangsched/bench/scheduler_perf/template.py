@@ -6,12 +6,12 @@ import math
 import operator
 import re
 from collections.abc import Callable, Iterator, Mapping
+from functools import reduce
 from typing import Any
 
 from attrs import define
 
 from gangsched_framework.errors import InputError
-from gangsched_plugins.common.arithmetic import sum_in_order
 
 _ACTION = re.compile(r"(?:(?<!\s)\s*\{\{-\s|\{\{)(?P<body>.*?)(?:\s-\}\}\s*|\}\})", re.DOTALL)
 _CONTROL = re.compile(r"(?P<word>if|else\s+if|else|end|range|with|define|block)\b\s*(?P<condition>.*)", re.DOTALL)
@@ -20,8 +20,8 @@ _NUMBER = re.compile(r"[-+]?[0-9]+(\.[0-9]*)?")
 
 # As in upstream's getTemplateFuncs, every function computes in floats, and the Int forms truncate the result.
 _FUNCTIONS: dict[str, Callable[..., float]] = {
-    "AddFloat": lambda *numbers: sum_in_order(numbers),
-    "AddInt": lambda *numbers: int(sum_in_order(numbers)),
+    "AddFloat": lambda *numbers: reduce(operator.add, numbers, 0),  # since Python 3.12, `sum` rounds unlike Go
+    "AddInt": lambda *numbers: int(reduce(operator.add, numbers, 0)),
     "SubtractFloat": operator.sub,
     "SubtractInt": lambda a, b: int(a - b),
     "MultiplyFloat": lambda *numbers: math.prod(numbers),
