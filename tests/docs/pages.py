@@ -3,6 +3,7 @@
 import code
 import contextlib
 import io
+import os
 import re
 import shlex
 import subprocess
@@ -95,5 +96,7 @@ def assert_benchmark_shown(section):
 
     assert list(follow(section)) == []
     (shown,) = blocks(section, "")
-    printed = subprocess.check_output([sys.executable, "-m", "pytest"], text=True)
+    # pytest-benchmark times nothing if it finds the variables of an xdist worker.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_XDIST")}
+    printed = subprocess.check_output([sys.executable, "-m", "pytest"], text=True, env=environment)
     assert without_times(shown.splitlines()) - {"…"} <= without_times(printed.splitlines()), printed
