@@ -117,8 +117,8 @@ def declared_kinds(plugins: Iterable[Any]) -> tuple[CustomKind, ...]:
     ``CustomKind``.
     """
     kinds: dict[CustomKind, None] = {}
-    for plugin in plugins:
-        declared = getattr(plugin, "custom_kinds", ())
+    for plugin in (each for each in plugins if hasattr(each, "custom_kinds")):
+        declared = plugin.custom_kinds
         if not isinstance(declared, list | tuple) or not all(isinstance(each, CustomKind) for each in declared):
             name = (plugin if isinstance(plugin, type) else type(plugin)).__name__
             raise ConfigurationError(f'plugin "{name}": custom_kinds must be a list of CustomKind')

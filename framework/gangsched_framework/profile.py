@@ -74,4 +74,4 @@ class Profile:
 
     def plugin_names(self) -> tuple[str, ...]:
         """Every plugin named at some point, in order of first appearance."""
-        return tuple(dict.fromkeys(ref.name for refs in self.points.values() for ref in refs))
+        return tuple({ref.name: None for refs in self.points.values() for ref in refs})

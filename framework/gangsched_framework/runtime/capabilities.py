@@ -93,23 +93,7 @@ class Capabilities:
 
         The plugins named in ``absent`` do not apply to the pods in question.
         """
-
-        def applying(point: str) -> Sequence[Any]:
-            return [plugin for plugin in at(point) if point not in _OPTIONAL_POINTS or plugin.name not in absent]
-
-        judges = tuple(plugin for plugin in at("preFilter") if getattr(plugin, "judges_pod_alone", False))
-        node_plugins = tuple(each for each in _node_plugins(profile, at, judges) if each.plugin.name not in absent)
-        blockers = _blockers(profile, applying, node_plugins)
-        return cls(
-            for_spec=_BySpec(profile, at),
-            node_plugins=node_plugins,
-            particular=tuple(each.plugin for each in node_plugins if _is_particular(each.plugin)),
-            pod_judges=judges,
-            reserves=bool(applying("reserve")),
-            hears_of_bindings=bool(at("postBind")),
-            blockers={flag: tuple(dict.fromkeys(found)) for flag, found in blockers.items() if found},
-            **{flag: not found for flag, found in blockers.items()},
-        )
+        return _BySpec(profile, at).without(absent)
 
 
 _MAX_SPECS = 4096
@@ -124,16 +108,38 @@ class _BySpec(dict[PodSpec, Capabilities]):
         self._at = at
         plugins = (plugin for point in ("preFilter", "filter", "score", *_OPTIONAL_POINTS) for plugin in at(point))
         self._optional = {plugin.name: plugin for plugin in plugins if hasattr(plugin, "applies_to")}
+        self._judges = tuple(plugin for plugin in at("preFilter") if getattr(plugin, "judges_pod_alone", False))
+        self._node_plugins = _node_plugins(profile, at, self._judges)
         self._without: dict[tuple[str, ...], Capabilities] = {}
 
     def __missing__(self, spec: PodSpec) -> Capabilities:
         absent = tuple([name for name, plugin in self._optional.items() if not plugin.applies_to(spec)])
         if absent not in self._without:
-            self._without[absent] = Capabilities.of(self._profile, self._at, absent)
+            self._without[absent] = self.without(absent)
         if len(self) >= _MAX_SPECS:
             self.clear()
         found = self[spec] = self._without[absent]
         return found
+
+    def without(self, absent: Sequence[str]) -> Capabilities:
+        """Work out the capabilities for the pods to which the named plugins do not apply."""
+        at = self._at
+
+        def applying(point: str) -> Sequence[Any]:
+            return [each for each in at(point) if each.name not in absent] if point in _OPTIONAL_POINTS else at(point)
+
+        node_plugins = tuple(each for each in self._node_plugins if each.plugin.name not in absent)
+        blockers = _blockers(self._profile, applying, node_plugins)
+        return Capabilities(
+            for_spec=self,
+            node_plugins=node_plugins,
+            particular=tuple(each.plugin for each in node_plugins if _is_particular(each.plugin)),
+            pod_judges=self._judges,
+            reserves=bool(applying("reserve")),
+            hears_of_bindings=bool(at("postBind")),
+            blockers={flag: tuple(dict.fromkeys(found)) for flag, found in blockers.items() if found},
+            **{flag: not found for flag, found in blockers.items()},
+        )
 
 
 def alike(pod: Pod, other: Pod) -> bool:
@@ -157,7 +163,10 @@ def has_methods(plugin: object, *methods: str) -> bool:
 
     ``isinstance`` with a protocol is far slower, and every fork builds its profiles again.
     """
-    return all(callable(getattr(plugin, method, None)) for method in methods)
+    for method in methods:  # noqa: SIM110 - a generator is slower too
+        if not callable(getattr(plugin, method, None)):
+            return False
+    return True
 
 
 def _is_columnar(plugin: Plugin) -> TypeGuard[ColumnarPlugin]:
