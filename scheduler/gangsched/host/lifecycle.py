@@ -36,7 +36,7 @@ from gangsched.host.time.clock import Clock, Departure
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.present import running_since, shift_of_dump
-from gangsched.manifests.reading.own_annotations import CLIQUE_MINIMUM, WANTED_QUEUE, time_to_stop_of
+from gangsched.manifests.reading.own_annotations import WANTED_QUEUE, time_to_stop_of
 from gangsched.manifests.workloads.idle_fields import idle_at_termination
 from gangsched.manifests.workloads.job.status import Ending
 from gangsched.manifests.workloads.keys import workload_key
@@ -207,7 +207,7 @@ class Lifecycle:
 
     def _routed(self, pod: Pod) -> Pod:
         """The pod with the scheduler that gets it here."""
-        if CLIQUE_MINIMUM in pod.annotations:
+        if self._decoder.context.kinds.is_grouped_by_reader(pod):
             pod = self._start_grove().routed(pod)
         return pod if self._routing is None else self._routing.routed(pod)
 
