@@ -23,7 +23,6 @@ def among_the_examples(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.quick(only=["guides/cluster.md#try-a-change-exit_codes2"])
 @pytest.mark.parametrize(
     "page, exit_codes",
     [

@@ -14,7 +14,6 @@ def empty_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.quick(only=[])
 @pytest.mark.parametrize(
     "page",
     [

@@ -46,7 +46,7 @@ def read(tmp_path, monkeypatch, capsys):
         sys.modules.pop(name, None)
 
 
-@pytest.mark.quick(only=["reference/engine.md"])
+@pytest.mark.quick(without=["against-the-podgroup-cycle"])
 @pytest.mark.parametrize(
     "page",
     [

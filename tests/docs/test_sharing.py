@@ -19,7 +19,6 @@ def script(tmp_path, monkeypatch):
     return names
 
 
-@pytest.mark.slow
 def test_the_transcripts(script):
     steps = [*follow(f"{PAGE}#take-turns"), *follow(f"{PAGE}#take-a-share-back")]
     assert len(steps) == 2

@@ -114,7 +114,7 @@ def names_the_cause(output):
     return "can never start" in output or ("the queues are invalid" in output and "pr.yaml" in output)
 
 
-@pytest.mark.quick(only=[])
+@pytest.mark.quick(without=["kueue", "capacity"])
 @pytest.mark.parametrize("setup", SETUPS)
 def test_no_fatal_edit_passes(check, setup):
     """To stay quick, this makes each edit to one object of its kind, and the forms of the history take turns."""

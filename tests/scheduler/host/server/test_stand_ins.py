@@ -41,7 +41,6 @@ def following():
     return engine
 
 
-@pytest.mark.quick(only=["Job"])
 @pytest.mark.parametrize("kind", WORKLOADS)
 def test_a_workload_and_its_pods_may_come_in_any_order(kind):
     workload, pods = WORKLOADS[kind]
