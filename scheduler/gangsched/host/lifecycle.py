@@ -37,6 +37,7 @@ from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.present import running_since, shift_of_dump
 from gangsched.manifests.reading.own_annotations import WANTED_QUEUE, time_to_stop_of
+from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.idle_fields import idle_at_termination
 from gangsched.manifests.workloads.job.status import Ending
 from gangsched.manifests.workloads.keys import workload_key
@@ -207,7 +208,7 @@ class Lifecycle:
 
     def _routed(self, pod: Pod) -> Pod:
         """The pod with the scheduler that gets it here."""
-        if self._decoder.context.kinds.is_grouped_by_reader(pod):
+        if BUILT_IN.is_grouped_by_reader(pod):  # also if plugins have replaced those kinds
             pod = self._start_grove().routed(pod)
         return pod if self._routing is None else self._routing.routed(pod)
 

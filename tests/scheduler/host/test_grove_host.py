@@ -8,6 +8,7 @@ import pytest
 
 from gangsched import Engine, replay_trace
 from gangsched.controllers import Controller
+from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.objects import QUEUE_NAME
 from tests.grove_manifests import (
     BINDING,
@@ -341,3 +342,21 @@ def test_an_eviction_that_leaves_scaled_gangs_without_their_base_is_warned_of(no
     engine.run()
     assert "default/urgent" in engine.bindings
     assert any("broke a base gang" in text for text in engine.warnings) == is_warned
+
+
+def test_the_stand_in_takes_a_cliques_pod_although_a_plugin_reads_both_kinds_itself():
+    class ReadsBoth:
+        custom_kinds = (
+            CustomKind("grove.io/v1alpha1", "PodCliqueSet"),
+            CustomKind("nvidia.com/v1alpha1", "DynamoGraphDeployment"),
+        )
+
+        def filter(self, state, pod, node):
+            return None
+
+    metadata = {"name": "p", "annotations": {"gangsched.dev/clique-minimum": "1"}}
+    spec = {"schedulerName": KAI, "containers": [{"name": "c", "image": "i"}]}
+    engine = Engine(plugins=[ReadsBoth], on_warning=lambda _: None)
+    engine.apply(nodes(1), {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+    engine.run()
+    assert list(engine.bindings) == ["default/p"]
