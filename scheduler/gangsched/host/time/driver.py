@@ -77,13 +77,14 @@ class Driver:
         while (due := engine.next_due()) is not None and due < time:
             if may_skip and time - due > WORTH_SKIPPING and self._skip_to(time):
                 continue
-            self._vain.add(self.play_instant(due), stacklevel=3)
+            if isinstance(reports := self.play_instant(due), list):  # a subclass's `run_ready` may return anything
+                self._vain.add(each for each in reports if isinstance(each, CycleReport))
         self.play_instant(time, events)
         # Work with a duration of zero has just started, and ends now.
         while engine.lifecycle.clock.next_due() == time:
             self.play_instant(time)
 
-    def play_instant(self, time: int, events: Callable[[], object] | None = None) -> list[CycleReport]:
+    def play_instant(self, time: int, events: Callable[[], object] | None = None) -> object:
         self._begin_instant(time, events)
         return self._engine.run_ready()
 
@@ -125,7 +126,7 @@ class Driver:
         self._vain.count = counted = 0
         with closing(Playback(self._engine)) as playback:
             while self.run_cycles(reports, max_cycles, wait=False) and (time := playback.next_instant()) is not None:
-                self._vain.add(reports[counted:], stacklevel=4)
+                self._vain.add(reports[counted:])
                 counted = len(reports)
                 playback.pass_time(time)
                 self._begin_instant(time, None)

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable
 from typing import Protocol
-from warnings import warn
 
-from gangsched.engine.failed_core import harmless
 from gangsched.engine.model.report import SESSION, CycleReport
 from gangsched.engine.slow_paths import lacking_pod_scope, unrepeatable
 from gangsched.host.default import Host
 from gangsched.host.time.playback import PlayedEngine
-from gangsched_framework.errors import GangschedWarning
 from gangsched_framework.framework import Framework
 from gangsched_framework.profile import STAND_IN
 from gangsched_framework.registry import Registry
@@ -80,8 +78,8 @@ class VainRetries:
         self._has_warned = False
         self.count = 0
 
-    def add(self, reports: Iterable[CycleReport], stacklevel: int) -> None:
-        """Count the cycles of one instant. ``stacklevel`` leads from the caller to the user's code."""
+    def add(self, reports: Iterable[CycleReport]) -> None:
+        """Count the cycles of one instant."""
         if self._has_warned or not self._engine.core._runs_skippable_retries:
             return
         before = self.count
@@ -89,9 +87,9 @@ class VainRetries:
             if each.attempt > 1 and each.entity != SESSION:
                 self.count += not each.changed if each.root is None else each.root.rejected  # a tree has many decisions
         if before < MANY_RETRIES <= self.count:
-            self._warn(stacklevel + 2)
+            self._warn()
 
-    def _warn(self, stacklevel: int) -> None:
+    def _warn(self) -> None:
         core = self._engine.core
         if any(unrepeatable(each, self._engine.registry) for each in core.frameworks.values()):
             return
@@ -100,8 +98,4 @@ class VainRetries:
             f"this call has retried waiting jobs {MANY_RETRIES:,} times in vain; Engine(idle=True) makes the same "
             "decisions, but skips such retries and their reports"
         )
-        try:
-            warn(text, GangschedWarning, stacklevel=stacklevel)
-        except GangschedWarning as problem:  # the user has turned warnings into errors
-            harmless(core, problem)
-            raise
+        logging.getLogger("gangsched").warning(text)

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from gangsched import Engine, GangschedWarning
+from gangsched import Engine
 from gangsched.controllers import Controller
 from gangsched.engine.inspection import Inspector
 from gangsched.host.time import vain_retries
@@ -110,33 +110,43 @@ def few(monkeypatch):
 
 
 @pytest.mark.parametrize("call", [lambda engine: engine.run(8), lambda engine: engine.run_until(engine.now + 10**11)])
-def test_many_vain_retries_in_one_call_warn_once_at_the_users_line(few, call):
+def test_many_vain_retries_in_one_call_are_logged_once_and_raise_nothing(few, call, caplog):
     engine = backlog()
-    with pytest.warns(GangschedWarning, match=r"Engine\(idle=True\)") as caught:
+    with warnings.catch_warnings(action="error"):
         call(engine), engine.reconfigure(engine.config), call(engine)
-    assert [each.filename for each in caught] == [__file__]
+    (record,) = caplog.records
+    assert (record.name, record.levelname) == ("gangsched", "WARNING")
+    assert "Engine(idle=True)" in record.message
 
 
 @pytest.mark.parametrize("options", [{"idle": True}, {"accelerators": False}, plugin("filter")])
-def test_no_warning_comes_if_idle_would_not_help(few, options, recwarn):
+def test_no_warning_comes_if_idle_would_not_help(few, options, caplog):
     backlog(**options).run()
-    assert not recwarn
+    assert not caplog.records
 
 
-def test_short_steps_of_the_clock_do_not_add_up(few, recwarn):
+def test_short_steps_of_the_clock_do_not_add_up(few, caplog):
     engine = backlog()
     for seconds in range(10, 100, 10):
         engine.run_until(timedelta(seconds=seconds))
     assert engine.queue_state().backoff[0].attempts > vain_retries.MANY_RETRIES + 1
-    assert not recwarn
+    assert not caplog.records
 
 
-def test_short_calls_do_not_add_up_and_the_warning_as_an_error_is_harmless(few):
+def test_short_calls_do_not_add_up(few, caplog):
     engine = backlog()
-    with warnings.catch_warnings(action="error"):
-        for _ in range(3):
-            engine.run(4)
-        with pytest.raises(GangschedWarning):
-            engine.run()
-        engine.run()
+    for _ in range(3):
+        engine.run(4)
+    assert not caplog.records
+
+
+@pytest.mark.parametrize("result", [None, 3, ["default/g"]])
+def test_a_subclass_need_not_return_the_reports_of_run_ready(result):
+    class Own(Engine):
+        def run_ready(self):
+            super().run_ready()
+            return result
+
+    engine = backlog(Own)
+    engine.run_until("6m")
     assert len(engine.bindings) == 2
