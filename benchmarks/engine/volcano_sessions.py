@@ -12,8 +12,7 @@ from attrs import evolve
 from gangsched import Engine, replay_trace
 from gangsched.gc_tuning import calm_collector
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology
-from gangsched_framework.objects import QUEUE_NAME, Queue
-from gangsched_framework.testing import make_node, make_pod_group, make_pods
+from gangsched_framework.testing import make_node, make_pod_group, make_pods, make_queue
 from gangsched_framework.volcano.tiers import DEFAULT_VOLCANO
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
@@ -32,7 +31,7 @@ def node(number, cpu=32):
 
 def gang(name, template, size, queue="default"):
     pods = [evolve(template, name=f"{name}-worker-{i}", uid=f"{name}-{i}", group_name=name) for i in range(size)]
-    return [make_pod_group(name).min_count(size).annotation(QUEUE_NAME, queue).obj(), *pods]
+    return [make_pod_group(name).min_count(size).in_queue(queue).obj(), *pods]
 
 
 def template(scheduler, **requests):
@@ -91,7 +90,7 @@ def backlog(scale):
     """1,000 queues and over 20,000 waiting jobs of 24 shapes on 1,000 nodes; then one node doubles in size."""
     count, draw = int(1000 * scale), random.Random(1)
     engine = Engine(policy="volcano")
-    engine.apply(*map(node, range(count)), *(Queue(f"queue-{i}", weight=1 + i % 4) for i in range(count)))
+    engine.apply(*map(node, range(count)), *(make_queue(f"queue-{i}").weight(1 + i % 4).obj() for i in range(count)))
     pods = [template("volcano", cpu=cpu, memory=f"{gib}Gi") for cpu in (2, 4, 8, 16) for gib in (4, 16)]
     for i in range(25 * count):
         engine.apply(*gang(f"job-{i}", draw.choice(pods), draw.choice((1, 2, 4)), f"queue-{i % count}"))

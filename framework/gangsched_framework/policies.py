@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 
 from attrs import field, frozen
 
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.pod_spec import LabelSelector, Requirement
 from gangsched_framework.values import UNSET
 
@@ -14,6 +16,10 @@ QUEUE_NAME = "scheduling.volcano.sh/queue-name"
 """Annotation of a pod or of the root of its tree: the Queue it belongs to."""
 ROOT_QUEUE = "root"
 DEFAULT_QUEUE = "default"
+QUEUE_AMOUNTS = ("guarantee", "deserved", "capability")
+"""The fields of a Queue that hold amounts, from the lowest to the highest."""
+HIERARCHY = "volcano.sh/hierarchy"
+HIERARCHY_WEIGHTS = "volcano.sh/hierarchy-weights"
 NODE_GROUP = "volcano.sh/nodegroup-name"
 """Label of a node: the group that a Queue's affinity names."""
 TASK_NAME = "volcano.sh/task-spec"
@@ -86,6 +92,8 @@ class Queue:
 
     Amounts map resource names to nano-units, as written; None means unset. An empty ``parent`` is the root queue.
     ``annotations`` may hold ``volcano.sh/hierarchy`` and ``volcano.sh/hierarchy-weights``.
+
+    ``gangsched_framework.testing.make_queue`` builds a Queue from ordinary amounts, such as ``gpu=4``.
     """
 
     name: str
@@ -101,3 +109,27 @@ class Queue:
     annotations: Mapping[str, str] = {}
     creation_timestamp: int = UNSET
     affinity: NodeGroupAffinity | None = None
+
+    def __attrs_post_init__(self) -> None:
+        for name in QUEUE_AMOUNTS:
+            for resource, amount in (getattr(self, name) or {}).items():
+                if isinstance(amount, str):
+                    argument = f"{resource}={amount!r}" if resource.isidentifier() else f"**{ {resource: amount} }"
+                    raise GangschedError(
+                        f"Queue {self.name}: {name}: found the text {amount!r}, but expected a number of nano-units; "
+                        f"write make_queue({self.name!r}).{name}({argument}).obj(), from gangsched_framework.testing"
+                    )
+
+
+def rooted_hierarchy(path: str, weights: str) -> tuple[str, str]:
+    """Put ``root`` and a weight of 1 in front of a hierarchy that starts elsewhere, as Volcano's webhook does."""
+    return (path, weights) if path.split("/")[0] == ROOT_QUEUE else (f"{ROOT_QUEUE}/{path}", f"1/{weights}")
+
+
+def is_hierarchy_weight(text: str) -> bool:
+    """Whether the text is a valid weight for one level of a hierarchy."""
+    try:
+        weight = float(text)
+    except ValueError:
+        return False
+    return weight > 0 and math.isfinite(weight)

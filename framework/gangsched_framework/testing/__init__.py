@@ -1,4 +1,4 @@
-"""Builders of nodes, pods and groups, and fakes for testing a plugin without an engine.
+"""Builders of nodes, pods, groups and queues, and fakes for testing a plugin without an engine.
 
 Each builder method returns a new builder, and ``obj()`` returns the object. Amounts are Kubernetes quantities, such as
 ``2`` or ``"500m"``. Times are in nanoseconds.
@@ -31,6 +31,7 @@ from gangsched_framework.testing.group_builders import (
     make_composite_pod_group,
     make_pod_group,
 )
+from gangsched_framework.testing.queue_builder import QueueBuilder, make_queue
 
 __all__ = [
     "AlwaysFits",
@@ -43,6 +44,7 @@ __all__ = [
     "PodBuilder",
     "PodGroupBuilder",
     "PodsBuilder",
+    "QueueBuilder",
     "ScriptedFilter",
     "ScriptedPlacementFeasible",
     "ScriptedScore",
@@ -52,6 +54,7 @@ __all__ = [
     "make_pod",
     "make_pod_group",
     "make_pods",
+    "make_queue",
     "make_snapshot",
     "selector",
 ]

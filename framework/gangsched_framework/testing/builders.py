@@ -19,7 +19,7 @@ from attrs import evolve, frozen
 from gangsched_framework.durations import nanoseconds, timedelta_as_text
 from gangsched_framework.errors import GangschedError, did_you_mean
 from gangsched_framework.gpus import GPU
-from gangsched_framework.objects import Condition, ContainerImage, Node, Pod, PodGroup, Taint
+from gangsched_framework.objects import QUEUE_NAME, Condition, ContainerImage, Node, Pod, PodGroup, Queue, Taint
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.pod_spec import (
     Container,
@@ -97,7 +97,7 @@ def _uid(kind: str, namespace: str, name: str) -> str:
     return f"{kind}|{namespace}/{name}#1"
 
 
-def _amounts(quantities: Mapping[str, Quantity], *more: str) -> dict[str, int]:
+def nano_units(quantities: Mapping[str, Quantity], *more: str) -> dict[str, int]:
     """Nano-units by resource. ``more`` names further allowed resources, which pods cannot request."""
     names = {name: _SHORT_NAMES.get(name, name) for name in quantities}
     if "gpu" in names and GPU in names:
@@ -136,7 +136,7 @@ class NodeBuilder:
 
         As in Kubernetes, a node without ``pods`` takes no pod. ``gpu`` is short for ``nvidia.com/gpu``.
         """
-        return self._with(allocatable=resources_from_amounts(_amounts(quantities, PODS)))
+        return self._with(allocatable=resources_from_amounts(nano_units(quantities, PODS)))
 
     def label(self, key: str, value: str) -> NodeBuilder:
         return self._with(labels={**self._node.labels, key: value})
@@ -191,27 +191,27 @@ class _PodShape:
 
         ``gpu`` is short for ``nvidia.com/gpu``. Pass other names as ``**{"amd.com/gpu": 1}``.
         """
-        return self._with_container(requests=_amounts(quantities))
+        return self._with_container(requests=nano_units(quantities))
 
     def container(self, image: str = "", **quantities: Quantity) -> Self:
         """Add a container. Later calls of ``requests`` and ``host_port`` apply to it."""
         containers = self._spec.containers
         name = f"container-{len(containers)}"
-        return self._with_spec(containers=(*containers, Container(name, image, _amounts(quantities))))
+        return self._with_spec(containers=(*containers, Container(name, image, nano_units(quantities))))
 
     def init_container(self, *, sidecar: bool = False, **quantities: Quantity) -> Self:
         """Add an init container. A sidecar is an init container that is always restarted."""
         inits = self._spec.init_containers
         policy = "Always" if sidecar else ""
-        init = Container(f"init-{len(inits)}", requests=_amounts(quantities), restart_policy=policy)
+        init = Container(f"init-{len(inits)}", requests=nano_units(quantities), restart_policy=policy)
         return self._with_spec(init_containers=(*inits, init))
 
     def pod_level(self, **quantities: Quantity) -> Self:
         """Set the pod-level requests, ``spec.resources.requests``."""
-        return self._with_spec(resources=_amounts(quantities))
+        return self._with_spec(resources=nano_units(quantities))
 
     def overhead(self, **quantities: Quantity) -> Self:
-        return self._with_spec(overhead=_amounts(quantities))
+        return self._with_spec(overhead=nano_units(quantities))
 
     def host_port(self, port: int, protocol: Protocol = "TCP", ip: str = "") -> Self:
         """Add a host port to the last container."""
@@ -276,6 +276,10 @@ class _PodShape:
         """Make the pod a member of a PodGroup in the same namespace."""
         return self._with(group_name=group if isinstance(group, str) else group.name)
 
+    def in_queue(self, queue: str | Queue) -> Self:
+        """Put a pod without a group in a Queue. For the pods of a group, call ``in_queue`` on the root group."""
+        return self.annotation(QUEUE_NAME, queue if isinstance(queue, str) else queue.name)
+
     def priority(self, priority: int) -> Self:
         return self._with(priority=priority)
 
@@ -330,7 +334,7 @@ class _PodShape:
         if not self._spec.containers:
             raise GangschedError("allocated: the pod has no container; call requests() first, and then allocated()")
         name = self._spec.containers[-1].name
-        return self._with_status(allocated={**self._pod.status.allocated, name: StatusAmounts(_amounts(quantities))})
+        return self._with_status(allocated={**self._pod.status.allocated, name: StatusAmounts(nano_units(quantities))})
 
 
 @checked

@@ -12,7 +12,7 @@ from typing import Any, Generic, Literal, Self, TypeVar
 from attrs import evolve, frozen
 
 from gangsched_framework.durations import nanoseconds, timedelta_as_text
-from gangsched_framework.objects import CompositePodGroup, Condition, PodGroup
+from gangsched_framework.objects import QUEUE_NAME, CompositePodGroup, Condition, PodGroup, Queue
 from gangsched_framework.testing.checked import checked, checked_call
 from gangsched_framework.words import ConditionStatus, PreemptionPolicy
 
@@ -48,6 +48,10 @@ class _GroupBuilder(Generic[_Group]):
     def parent(self, parent: str | CompositePodGroup) -> Self:
         """Make the group a child of a CompositePodGroup in the same namespace."""
         return self._with(parent_name=parent if isinstance(parent, str) else parent.name)
+
+    def in_queue(self, queue: str | Queue) -> Self:
+        """Put the group and all its pods in a Queue. In a tree, only the root's queue counts."""
+        return self.annotation(QUEUE_NAME, queue if isinstance(queue, str) else queue.name)
 
     def priority(self, priority: int) -> Self:
         return self._with(priority=priority)

@@ -13,8 +13,15 @@ from gangsched.bench.tenants import tenants
 from gangsched.bench.tiers import FAIR
 from gangsched.bench.workload import Step, Workload
 from gangsched.bench.workloads import pods_like
-from gangsched_framework.objects import QUEUE_NAME, Group, Node, Pod, Queue
-from gangsched_framework.testing import PodBuilder, make_composite_pod_group, make_node, make_pod, make_pod_group
+from gangsched_framework.objects import QUEUE_NAME, Group, Node, Pod
+from gangsched_framework.testing import (
+    PodBuilder,
+    make_composite_pod_group,
+    make_node,
+    make_pod,
+    make_pod_group,
+    make_queue,
+)
 
 RACK_NODES = 16
 _NODE_GPUS = 8
@@ -55,17 +62,18 @@ def tree_backlog(sizes: Sizes) -> Workload:
 
 def reclaim(sizes: Sizes) -> Workload:
     """Elastic gangs of one queue fill the racks. Each pod of another queue's gangs needs the GPUs of four of them."""
-    nodes, (borrower, owner) = _nodes(sizes.nodes), (Queue("borrower"), Queue("owner", weight=3))
+    nodes = _nodes(sizes.nodes)
+    borrower, owner = make_queue("borrower").obj(), make_queue("owner").weight(3).obj()
     groups: list[Group] = []
     running: list[Pod] = []
     for first in range(0, len(nodes), RACK_NODES):
         name, rack = f"elastic-{first:06}", nodes[first : first + RACK_NODES]
-        groups.append(make_pod_group(name).min_count(1).annotation(QUEUE_NAME, borrower.name).obj())
+        groups.append(make_pod_group(name).min_count(1).in_queue(borrower).obj())
         pods = pods_like(make_pod("template").requests(gpu=_NODE_GPUS // _VICTIMS), _VICTIMS * len(rack), name, name)
         running += (pod.bound_to(rack[at // _VICTIMS].name) for at, pod in enumerate(pods))
     names = [f"gang-{number:06}" for number in range(sizes.entities)]
     gangs = (make_pod_group(name).min_count(sizes.members).topology(RACK) for name in names)
-    groups += (each.annotation(QUEUE_NAME, owner.name).obj() for each in gangs)
+    groups += (each.in_queue(owner).obj() for each in gangs)
     whole_node = make_pod("template").requests(gpu=_NODE_GPUS)
     step = Step(tuple(pod for name in names for pod in pods_like(whole_node, sizes.members, name, name)))
     shared = Workload(nodes, (step,), tuple(groups), before=tuple(running), queues=(borrower, owner))

@@ -14,7 +14,7 @@ from gangsched.bench.workloads import gangs, pods_like
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import QUEUE_NAME, Queue
-from gangsched_framework.testing import make_node, make_pod
+from gangsched_framework.testing import make_node, make_pod, make_queue
 
 GANGS_OF = 100
 """The number of tenants over which a case's gangs are spread."""
@@ -25,14 +25,10 @@ _SHAPES = tuple(make_pod("template").requests(cpu=f"{cpu}m", memory="500Mi") for
 def tenants(count: int) -> tuple[Queue, ...]:
     """Tenants of weights 1 to 3, each in one of five departments of weights 1 to 5."""
     return tuple(
-        Queue(
-            f"tenant-{t:04}",
-            weight=1 + t % 3,
-            annotations={
-                "volcano.sh/hierarchy": f"root/department-{t % _DEPARTMENTS}/tenant-{t:04}",
-                "volcano.sh/hierarchy-weights": f"1/{1 + t % _DEPARTMENTS}/{1 + t % 3}",
-            },
-        )
+        make_queue(f"tenant-{t:04}")
+        .weight(1 + t % 3)
+        .hierarchy(f"root/department-{t % _DEPARTMENTS}/tenant-{t:04}", f"1/{1 + t % _DEPARTMENTS}/{1 + t % 3}")
+        .obj()
         for t in range(count)
     )
 

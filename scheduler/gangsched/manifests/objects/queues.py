@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import math
 import re
 from collections.abc import Iterator, Mapping
 from itertools import combinations
@@ -26,15 +25,14 @@ from gangsched.manifests.workloads.keys import key_of
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, PodGroup, Queue
 from gangsched_framework.plain import plain_document
-from gangsched_framework.policies import NodeGroupAffinity
+from gangsched_framework.policies import HIERARCHY as HIERARCHY
+from gangsched_framework.policies import HIERARCHY_WEIGHTS as HIERARCHY_WEIGHTS
+from gangsched_framework.policies import NodeGroupAffinity, is_hierarchy_weight, rooted_hierarchy
 
-HIERARCHY = "volcano.sh/hierarchy"
-HIERARCHY_WEIGHTS = "volcano.sh/hierarchy-weights"
 ZERO_WEIGHT = "found 0, but expected at least 1; Volcano replaces 0 with 1 only in a new Queue"
 QUEUE_MANIFESTS = "volcano queues"
 """The table of ``Context.facts`` with each Queue as JSON, by name, for the check of the queues."""
 _STATES = ("Open", "Closed", "Closing", "Unknown")
-_ROOT = "root"
 _MOST_WEIGHT = 65535
 _DEVICES = re.compile(r"([^/]+\.)?deviceclass/")
 
@@ -159,8 +157,7 @@ def _with_hierarchy(annotations: Mapping[str, str]) -> Mapping[str, str]:
             where = ("metadata", "annotations", HIERARCHY_WEIGHTS)
             raise found(f"{count + 1} weights", f"one, as there is no {HIERARCHY}", *where)
         return annotations
-    if path.split("/")[0] != _ROOT:
-        path, weights = f"{_ROOT}/{path}", f"1/{weights}"
+    path, weights = rooted_hierarchy(path, weights)
     _check_hierarchy(path, weights)
     return {**annotations, HIERARCHY: path, HIERARCHY_WEIGHTS: weights}
 
@@ -172,13 +169,5 @@ def _check_hierarchy(path: str, weights: str) -> None:
     where = ("metadata", "annotations", HIERARCHY_WEIGHTS)
     if len(texts) != len(names):
         raise found(f"{len(texts)} weights", f"{len(names)}, one for each level of {path}", *where)
-    if not all(_is_weight(text) for text in texts):
+    if not all(is_hierarchy_weight(text) for text in texts):
         raise found(describe(weights), "positive numbers with / between them", *where)
-
-
-def _is_weight(text: str) -> bool:
-    try:
-        weight = float(text)
-    except ValueError:
-        return False
-    return weight > 0 and math.isfinite(weight)

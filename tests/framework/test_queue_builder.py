@@ -1,0 +1,73 @@
+"""``make_queue`` and ``in_queue``."""
+
+from collections import Counter
+
+import pytest
+
+from gangsched import Engine, GangschedError
+from gangsched_framework.objects import Queue
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod_group, make_pods, make_queue
+
+TEAM = make_queue("team")
+
+
+def loose_pods(name, queue):
+    return make_pods(16, name).requests(gpu=1).in_queue(queue).obj()
+
+
+def gang(name, queue):
+    pods = make_pods(16, name).requests(gpu=1).in_group(name)
+    return [make_pod_group(name).min_count(1).in_queue(queue).obj(), pods.obj()]
+
+
+def tree(name, queue):
+    root = make_composite_pod_group(name).min_group_count(1).in_queue(queue).obj()
+    pods = make_pods(16, name).requests(gpu=1).in_group(name)
+    return [root, make_pod_group(name).parent(root).min_count(1).obj(), pods.obj()]
+
+
+@pytest.mark.parametrize("job", [loose_pods, gang, tree])
+@pytest.mark.parametrize(
+    ("policy", "team", "gpus"),
+    [
+        ("drf", TEAM.weight(3), 12),
+        ("proportion", TEAM.guarantee(gpu=12), 12),
+        ("proportion", TEAM.capability(gpu=3), 3),
+    ],
+)
+def test_a_built_queue_gets_its_share(job, policy, team, gpus):
+    engine = Engine(policy=policy)
+    engine.apply(make_node("n").capacity(gpu=16, pods=110).obj(), team.obj(), make_queue("other").obj())
+    engine.apply(job("team", team.obj()), job("other", "other"))
+    engine.run()
+    assert Counter(pod.partition("-")[0] for pod in engine.bindings)["default/team"] == gpus
+
+
+def test_the_fields_of_a_child_queue():
+    queue = make_queue("child").parent(TEAM.obj()).priority(2).deserved(cpu="500m", pods=3).obj()
+    assert (queue.parent, queue.priority, queue.deserved) == ("team", 2, {"cpu": 5 * 10**8, "pods": 3 * 10**9})
+
+
+@pytest.mark.parametrize("given", [("root/lab/team", "1/2/3"), ("lab/team", "2/3")])
+def test_a_hierarchy_starts_at_the_root(given):
+    annotations = TEAM.hierarchy(*given).obj().annotations
+    assert annotations == {"volcano.sh/hierarchy": "root/lab/team", "volcano.sh/hierarchy-weights": "1/2/3"}
+
+
+@pytest.mark.parametrize(
+    ("mistake", "message"),
+    [
+        (lambda: TEAM.weight(0), "at least 1"),
+        (lambda: TEAM.capability(gpus=4), "found resource 'gpus'"),
+        (lambda: TEAM.guarantee(gpu=8).capability(gpu=4).obj(), "gpu of guarantee exceeds that of capability"),
+        (lambda: TEAM.hierarchy("root//team", "1/1/1"), "names with / between them"),
+        (lambda: TEAM.hierarchy("root/team", "1"), "for each level"),
+        (lambda: TEAM.hierarchy("root/team", "1/0"), "a positive number"),
+        (lambda: make_pods(1).in_queue(TEAM), r"forget \.obj\(\)"),
+        (lambda: Queue("a", capability={"memory": "8Gi"}), r"make_queue\('a'\).capability\(memory='8Gi'\)"),
+        (lambda: Queue("a", guarantee={"amd.com/gpu": "4"}), r"guarantee\(\*\*{'amd.com/gpu': '4'}\)"),
+    ],
+)
+def test_a_mistake_is_named(mistake, message):
+    with pytest.raises(GangschedError, match=message):
+        mistake()
