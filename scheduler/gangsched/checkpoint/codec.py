@@ -13,6 +13,7 @@ from typing import Any
 
 import numpy as np
 
+from gangsched.checkpoint.older_nodes import with_users_taints
 from gangsched.checkpoint.schema import stored_types, unknown_name
 from gangsched.config import FeatureGates
 from gangsched_framework.custom_objects import ReadOnlyDict
@@ -158,4 +159,10 @@ def _constructor(name: str, fields: list[str]) -> Callable[[list[Any]], Any]:
     if unknown := [field for field in fields if field not in stored.fields]:
         raise unknown_name(f"{name}.{unknown[0]}")
     arguments = [stored.fields[field] for field in fields]
-    return lambda items: stored.cls(**dict(zip(arguments, items, strict=True)))
+
+    def build(items: list[Any]) -> Any:
+        return stored.cls(**dict(zip(arguments, items, strict=True)))
+
+    if name == "Node" and "last_applied" not in fields:
+        return lambda items: with_users_taints(build(items))
+    return build

@@ -34,7 +34,7 @@ from gangsched.host.outages import Outages, without_maintenance
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched.host.server.batches import Batch, planning
 from gangsched.host.server.leftovers import Leftovers
-from gangsched.host.server.node_updates import slips_of_new_node, slips_of_update
+from gangsched.host.server.node_updates import replaced_node, slips_of_new_node, slips_of_update
 from gangsched.host.server.refused_trees import warn_of_refused_tree
 from gangsched.host.server.server_objects import is_another, leaves_orphans, uid_on_server, watched
 from gangsched.host.server.sources import Source as Source
@@ -557,6 +557,8 @@ class ApiServer:
             if known is None and not self.is_controller_acting:
                 known = self.outages.down.get(obj.name)
             self._warn_of_node(known, obj)
+            if is_own_object and replace and isinstance(known, Node):
+                obj = replaced_node(known, obj)
             obj = self.assumed_claims.joining(obj, self.outages.down)
         if isinstance(obj, Pool):
             _check_pool(obj)

@@ -42,6 +42,12 @@ def updated_node(current: Node, new: Node) -> Node:
     return evolve(new, uid=current.uid, creation_timestamp=current.creation_timestamp, is_dated=current.is_dated)
 
 
+def replaced_node(current: Node, new: Node) -> Node:
+    """Return the Python object ``new`` with a record of the taints that it adds, so that an edit lifts them."""
+    added = _added_to(_as_it_came(current), new).taints
+    return evolve(new, last_applied=evolve(_last_applied(new), taints=added)) if added else new
+
+
 def _edited(current: Node, new: Node, edit: NodeEdit) -> Node:
     """Return ``new`` with the labels, annotations, taints and cordon that ``current`` keeps."""
     kept, first_labels = _as_it_came(current), _last_applied(current).first_labels

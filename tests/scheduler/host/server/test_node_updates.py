@@ -4,6 +4,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, engine_at
+from gangsched.checkpoint.codec import decode, encode
 from gangsched.replay.nodes import nodes_of
 from gangsched_framework.objects import Pool
 from gangsched_framework.testing import make_node
@@ -87,6 +88,30 @@ def test_a_fork_and_a_checkpoint_know_what_an_edit_has_added(tmp_path):
 def test_a_servers_node_needs_no_record_as_in_an_older_checkpoint():
     node = engine_with(whole(uid="4f2a", resourceVersion="7")).core.world.nodes["n-1"]
     assert after(engine_with(evolve(node, last_applied=None)), edit(labels={})) == ({"rack": "a"}, ["gpu"])
+
+
+@pytest.mark.parametrize(
+    "changes, kept",
+    [
+        ({}, []),
+        ({"uid": "4f2a"}, []),
+        ({"uid": "4f2a", "labels": {"kubernetes.io/hostname": "n-1"}}, ["repair"]),
+        ({"labels": {"gangsched.dev/pool": "n"}}, ["repair"]),
+    ],
+    ids=["made up", "edited node of a server", "of a server", "of a pool"],
+)
+def test_an_edit_lifts_the_users_taint_in_an_older_checkpoint(changes, kept):
+    stored = encode(evolve(make_node("n-1").capacity(pods=110).taint("repair").obj(), **changes))
+    assert stored["types"]["Node"].pop() == "last_applied"
+    stored["objects"][-1].pop()
+    assert after(engine_with(decode(stored)), edit())[1] == kept
+
+
+def test_an_edit_lifts_the_taint_that_a_python_object_has_added():
+    node = make_node("n-1").capacity(pods=110).taint("gpu")
+    engine = engine_with(node.obj())
+    assert after(engine, node.taint("repair").obj())[1] == ["gpu", "repair"]
+    assert after(engine, edit())[1] == ["gpu"]
 
 
 def test_an_edit_of_a_node_that_is_down_keeps_its_capacity():
