@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import re
 import shlex
+import shutil
 import sys
+from importlib.util import find_spec
+from pathlib import Path
 
 from gangsched_framework.errors import GangschedError
 
@@ -26,15 +29,26 @@ def missing_extra(feature: str, extra: str) -> GangschedError:
         requirements = []
     marker = re.compile(rf"""extra == ['"]{extra}['"]""")
     packages = [line.partition(";")[0].strip() for line in requirements if marker.search(line)]
-    command = _pip_install(packages or [f".[{extra}]"])
+    command = _install_command(packages or [f".[{extra}]"])
     return GangschedError(f'{feature} needs the "{extra}" extra. Install it with: {command}')
 
 
-def _pip_install(packages: list[str]) -> str:
+def _install_command(packages: list[str]) -> str:
     """Return the command that installs ``packages`` into this Python, quoted for the system's shells."""
-    if sys.platform == "win32":
-        arguments = "-m pip install " + " ".join(f'"{package}"' for package in packages)
-        if re.fullmatch(r"[\w:\\.~-]+", sys.executable):
-            return f"{sys.executable} {arguments}"
-        return f'"{sys.executable}" {arguments} (in PowerShell, put & before it)'
-    return shlex.join([sys.executable, "-m", "pip", "install", *packages])
+    words = [*_installer(), *packages]
+    if sys.platform != "win32":
+        return shlex.join(words)
+    command = " ".join(word if re.fullmatch(r"[\w:\\.~-]+", word) else f'"{word}"' for word in words)
+    return f"{command} (in PowerShell, put & before it)" if command.startswith('"') else command
+
+
+def _installer() -> list[str]:
+    """Return the words that come before the packages. The environments of pipx and uv have no pip of their own."""
+    environment = Path(sys.prefix)
+    if (environment / "pipx_metadata.json").exists():
+        return ["pipx", "inject", environment.name]
+    if find_spec("pip") is not None:
+        return [sys.executable, "-m", "pip", "install"]
+    if shutil.which("pip") and not shutil.which("uv"):
+        return ["pip", "--python", sys.executable, "install"]
+    return ["uv", "pip", "install", "--python", sys.executable]
