@@ -32,6 +32,8 @@ settings.load_profile("quick")
 # Thousands of collected tests make every full garbage collection slow, so collect less often.
 gc.set_threshold(100_000)
 
+# This ends a test that hangs. In pyproject.toml it would stop the benchmarks of a user who lacks pytest-timeout.
+os.environ.setdefault("PYTEST_TIMEOUT", "300")
 SECONDS_FOR_A_SLOW_TEST = 3600
 
 
