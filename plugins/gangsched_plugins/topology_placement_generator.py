@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 
 from gangsched_framework.cycle_state import PodGroupCycleState
+from gangsched_framework.group_domains import domain_of
 from gangsched_framework.handle import Handle
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import EntityKey, Pod
@@ -61,19 +62,19 @@ class TopologyPlacementGenerator:
         return placements, None
 
     def _split(self, parent: Placement, key: str) -> Placements:
-        """One placement for each value of the label among the parent's nodes. O(nodes) once, then O(1)."""
+        """One placement for each domain among the parent's nodes. O(nodes) once, then O(1)."""
         classes = self._handle.snapshot.table.classes
         if self._classes is not classes or len(self._kept) >= _MAX_KEPT:
             self._classes = classes
             self._kept.clear()
         placements = self._kept.get((parent, key))
         if placements is None:
-            known = classes.by_labels((key,))
+            known = classes.by_domain(key)
             rows = np.arange(len(known.ids)) if parent.rows is None else parent.array
             ids = known.ids[rows]
             found = []
             for number in np.unique(ids).tolist():
-                value = known.nodes[number].labels.get(key)
+                value = domain_of(known.nodes[number], key)
                 if value is not None:
                     found.append(Placement(value, tuple(rows[ids == number].tolist())))
             tie_key = self._handle.snapshot.table.tie_key
@@ -92,7 +93,7 @@ class TopologyPlacementGenerator:
                 return error(
                     f'{_UNKNOWN}getting node for pod {pod.key}: nodeinfo not found for node name "{pod.node_name}"'
                 )
-            value = node.labels.get(key)
+            value = domain_of(node.node, key)
             if value is None:
                 return error(f"{_UNKNOWN}no topology domain found for pod {pod.key}")
             if first is not None and value != first:

@@ -13,6 +13,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
+from gangsched_framework.group_domains import domain_of
 from gangsched_framework.objects import Node
 
 
@@ -56,6 +57,10 @@ class NodeClasses:
             key = keys[0]
             return self._by(keys, lambda node: node.labels.get(key))
         return self._by(keys, (lambda node: tuple(map(node.labels.get, keys))) if keys else None)
+
+    def by_domain(self, topology_key: str) -> NodeClass:
+        """Divide the nodes by their domain for a group with this key. Those that are in none form one class."""
+        return self._by(f"domain {topology_key}", lambda node: domain_of(node, topology_key))
 
     def _by(self, name: Hashable, kind: Callable[[Node], Hashable] | None) -> NodeClass:
         """Group the nodes by ``kind``, or into one class if it is None. Each class's first node represents it."""

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from gangsched_framework.backfill import MAX_SLOTS, JobShape, Need, need_of, shape_of_way
 from gangsched_framework.columns import ColumnarPlugin, Mask
 from gangsched_framework.framework import Framework
+from gangsched_framework.group_domains import domain_of
 from gangsched_framework.handle import Handle
 from gangsched_framework.minimums import Minimum, Ways, least_request, ways_to
 from gangsched_framework.objects import Pod
@@ -89,11 +90,11 @@ class FreeSpace:
         return SlotCount(self, space)
 
     def domains(self, topology_key: str) -> tuple[NDArray[np.int32], Mask]:
-        """Return the number of each node's label value, and for each number whether its nodes have the label at all."""
+        """Return the number of each node's domain, and for each number whether its nodes are in a domain at all."""
         if topology_key not in self._domains:
-            values = self.table.classes.by_labels((topology_key,))
-            are_labelled = np.array([topology_key in node.labels for node in values.nodes], np.bool_)
-            self._domains[topology_key] = values.ids, are_labelled
+            values = self.table.classes.by_domain(topology_key)
+            are_domains = np.array([domain_of(node, topology_key) is not None for node in values.nodes], np.bool_)
+            self._domains[topology_key] = values.ids, are_domains
         return self._domains[topology_key]
 
     def possible_ways(self, minimum: Minimum) -> Ways:

@@ -75,15 +75,15 @@ class SlotCount:
     def _around(self, anchor: Anchor) -> SlotCount | None:
         """The count for the domain of the anchor's running pods. None if they are not in exactly one domain."""
         key, table, forest = anchor.topology_key, self._nodes.table, self._nodes.forest
-        domains = table.classes.by_labels((key,))
+        ids, are_domains = self._nodes.domains(key)
         names = {name for leaf in forest.leaves_below(anchor.group) for name in forest.scheduled_nodes(leaf).values()}
         if not names <= table.row_of.keys():
             return None
-        numbers = {int(domains.ids[table.row_of[name]]) for name in names}
-        if len(numbers) != 1 or key not in domains.nodes[number := numbers.pop()].labels:
+        numbers = {int(ids[table.row_of[name]]) for name in names}
+        if len(numbers) != 1 or not are_domains[number := numbers.pop()]:
             return None
         if (key, number) not in self._of_domain:
-            self._of_domain[key, number] = SlotCount(self._nodes, self._space, domains.ids == number)
+            self._of_domain[key, number] = SlotCount(self._nodes, self._space, ids == number)
         return self._of_domain[key, number]
 
     def _copies_of(self, part: Part) -> int:
@@ -104,12 +104,12 @@ class SlotCount:
         return int(np.minimum.reduce(by_need).sum())
 
     def _slots_by_domain(self, need: Need, topology_key: str) -> Column:
-        """Without a key, all nodes form one domain. Otherwise those that lack the label are in none."""
+        """Without a key, all nodes form one domain. With one, the nodes outside every domain have no slots."""
         kind = need.request, need.node_rules, need.one_per_node, topology_key
         if (slots := self._by_domain.get(kind)) is None:
             if topology_key:
-                ids, are_labelled = self._nodes.domains(topology_key)
-                slots = np.bincount(ids, self._by_node(need), len(are_labelled)).astype(np.int64) * are_labelled
+                ids, are_domains = self._nodes.domains(topology_key)
+                slots = np.bincount(ids, self._by_node(need), len(are_domains)).astype(np.int64) * are_domains
             else:
                 slots = self._by_node(need).sum(keepdims=True)
             self._by_domain[kind] = slots

@@ -14,6 +14,7 @@ from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.gpus import GPU
+from gangsched_framework.group_domains import domain_of
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.profile import STAND_IN
 from gangsched_framework.resources import CPU, MEMORY
@@ -74,8 +75,8 @@ def _most_in_one_domain(core: Scheduler, key: str, size: Mapping[str, int], take
     """Return how many pods of this size the best domain held before the tree had ``taken`` its part of each node."""
     slots: Counter[str] = Counter()
     for node in Inspector(core).node_infos():
-        if key in node.labels:
+        if (domain := domain_of(node.node, key)) is not None:
             own = taken.get(node.name, Counter())
             fitting = min((node.free(name) + own[name]) // amount for name, amount in size.items())
-            slots[node.labels[key]] += max(fitting, 0)
+            slots[domain] += max(fitting, 0)
     return max(slots.values(), default=0)

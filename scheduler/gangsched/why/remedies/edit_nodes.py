@@ -24,6 +24,7 @@ from gangsched.why.state.daemons import daemons_for, on_nodes
 from gangsched.why.state.nodes import CORDON, Exclusion, requests_of, shapes_of, total_of
 from gangsched.why.state.taints import CONTROL_ROLES, as_worker, is_passing, runs_control_plane
 from gangsched.why.wording import at_least, counted, listed, per_unit
+from gangsched_framework.group_domains import domain_of
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.pod_spec import PodAffinityTerm
@@ -133,6 +134,10 @@ def _add_copies(
         yield prover.smallest(make, guess, most, per_node=1)
 
 
+def _domains_of(node: Node, levels: Sequence[str]) -> tuple[str | None, ...]:
+    return tuple(domain_of(node, label) for label in levels)
+
+
 def _models_of_other_domains(
     cluster: Cluster, finding: Finding, pods: list[Pod], tried: Node, levels: Sequence[str]
 ) -> Iterator[Node]:
@@ -144,8 +149,8 @@ def _models_of_other_domains(
     nodes = cluster.nodes
     rows_of: dict[tuple[str | None, ...], list[int]] = {}
     for row, info in enumerate(nodes.infos):
-        rows_of.setdefault(tuple(map(info.node.labels.get, levels)), []).append(row)
-    rows_of.pop(tuple(map(tried.labels.get, levels)), None)
+        rows_of.setdefault(_domains_of(info.node, levels), []).append(row)
+    rows_of.pop(_domains_of(tried, levels), None)
     slots = nodes.slots(pods[0]) * nodes.allowed(pods[0])
     by_room: dict[int, list[list[int]]] = {}
     for domain, rows in reversed(rows_of.items()):
@@ -243,8 +248,8 @@ def _added(
     like += where(number)
     patch = joining(cluster.view.hypernodes, model, nodes)
     like += f" to HyperNode {listed(each.name for each, _ in patch)}" if patch else ""
-    if levels and all(label in nodes[0].labels for label in levels):
-        like += f" to {levels[-1]} {printable('/'.join(nodes[0].labels[label] for label in levels))}"
+    if levels and None not in (domains := _domains_of(nodes[0], levels)):
+        like += f" to {levels[-1]} {printable('/'.join(map(str, domains)))}"
     return Remedy(
         kind,
         f"add {counted(number, 'node')} {like}",

@@ -15,6 +15,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.why.documents import amounts_of
 from gangsched_framework.columns import Mask
+from gangsched_framework.group_domains import split_by_domain
 from gangsched_framework.matching.selectors import compile_node_terms, matches_any
 from gangsched_framework.minimums import size_of
 from gangsched_framework.objects import Node, Pod, PodSpec, Taint
@@ -79,6 +80,7 @@ class Nodes:
         self._free: dict[str, Amounts] = {}
         self._exclusions: dict[Hashable, dict[Exclusion, Mask]] = {}
         self._domains: dict[str, dict[str, list[int]]] = {}
+        self._group_domains: dict[str, dict[str, list[int]]] = {}
 
     def allocatable(self, resource: str) -> Amounts:
         if resource not in self._allocatable:
@@ -122,7 +124,8 @@ class Nodes:
         shapes, profile = self.hardest_first(pods), self._view.profiles.get(pods[0].scheduler_name)
         if not label or profile is None or not profile.generates_placements:
             return not self.pack(shapes, rules=True, empty=True)
-        return any(not self.pack(shapes, rules=True, rows=rows, empty=True) for rows in self.domains(label).values())
+        domains = self.group_domains(label).values()
+        return any(not self.pack(shapes, rules=True, rows=rows, empty=True) for rows in domains)
 
     def pack(
         self, shapes: Sequence[list[Pod]], *, rules: bool, rows: list[int] | None = None, empty: bool = False
@@ -146,8 +149,14 @@ class Nodes:
             left += pods[int(taken.sum()) :]
         return left
 
+    def group_domains(self, topology_key: str) -> dict[str, list[int]]:
+        """The positions of the nodes, by their domain for a group with this key."""
+        if topology_key not in self._group_domains:
+            self._group_domains[topology_key] = split_by_domain((info.node for info in self.infos), topology_key)
+        return self._group_domains[topology_key]
+
     def domains(self, label: str) -> dict[str, list[int]]:
-        """The positions of the nodes, by their value of the label."""
+        """The positions of the nodes, by their value of the label. For a group's topology, use ``group_domains``."""
         if label not in self._domains:
             found = self._domains[label] = {}
             for at, info in enumerate(self.infos):

@@ -14,6 +14,7 @@ from gangsched.host.jobs.submitted_job import Member
 from gangsched.manifests.kueue.topology import REQUIRED
 from gangsched.replay.results.causes.model import Shape
 from gangsched_framework.backfill import Need, need_of
+from gangsched_framework.group_domains import split_by_domain
 from gangsched_framework.hypernodes import HyperNode, NetworkTopology
 from gangsched_framework.minimums import Minimum, Way, size_of, split_by_tasks, ways_to
 from gangsched_framework.needs import NEEDS, needs_in
@@ -35,11 +36,7 @@ class Domain:
     def node_sets(self, nodes: Sequence[Node], hypernodes: Iterable[HyperNode]) -> list[list[str]]:
         """The nodes of every domain, whether it contains ``beside`` or not."""
         if self.network is None:
-            by_value: dict[str, list[str]] = {}
-            for node in nodes:
-                if self.label in node.labels:
-                    by_value.setdefault(node.labels[self.label], []).append(node.name)
-            return list(by_value.values())
+            return [[nodes[at].name for at in domain] for domain in split_by_domain(nodes, self.label).values()]
         topology = Topology(list(hypernodes), nodes)
         highest = topology.tier_names.get(self.network.tier_name) if self.network.tier is None else self.network.tier
         allowed = (each for each in topology.hypernodes if highest is None or each.tier <= highest)
