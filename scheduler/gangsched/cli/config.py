@@ -123,9 +123,10 @@ def _kueue(effective: SchedulerConfig, nodes: str | None, queues: str | None, le
     if not effective.queues_in_kueue:
         return {} if effective.kueue is None else {"settings": settings_document(effective.kueue)}
     # Imported on use: only these policies need them.
+    from gangsched.engine.cluster.closed_queues import closed_with_parents
     from gangsched.host.kueue import by_weight
     from gangsched.host.kueue.catalog import Catalog
-    from gangsched.replay.queues import OtherObjects, closed_with_parents
+    from gangsched.replay.queues import OtherObjects
     from gangsched.traces.cluster.nodes import named_nodes, read_queues
 
     decoder = Decoder()

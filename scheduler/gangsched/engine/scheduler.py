@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Protocol, Self
 
 from attrs import evolve
 
+from gangsched.engine.cluster.closed_queues import with_inherited_state, with_own_state
 from gangsched.engine.failed_core import changing, give_up, harmless
 from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
 from gangsched.engine.kube.evaluate import AtChoice, Evaluation, evaluate
@@ -31,7 +32,7 @@ from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.durations import go_duration
 from gangsched_framework.errors import GangschedError, whole
 from gangsched_framework.infos import PoppedEntity
-from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus
+from gangsched_framework.objects import ClusterObject, Condition, EntityKey, Node, Pod, PodStatus, Queue
 from gangsched_framework.profile import STAND_IN, Profile
 from gangsched_framework.queue_state import QueueState
 from gangsched_framework.registry import Registry
@@ -200,6 +201,9 @@ class Scheduler:
         self.retries.changed()
         if self._has_users_plugin:
             watch_amounts(obj)
+        if type(obj) is Queue:
+            self._add_queue(obj)
+            return
         self._sessions.observe(obj)
         if not isinstance(obj, Pod):
             self._events.add(obj)
@@ -210,6 +214,17 @@ class Scheduler:
 
     update = add
     """Update an object, or add it if it is unknown."""
+
+    def _add_queue(self, queue: Queue) -> None:
+        """Add or update a Queue, and close or reopen the Queues below it."""
+        world = self.world
+        changed = [with_inherited_state(queue, world.queues)]
+        while changed:
+            queue = changed.pop()
+            self._sessions.observe(queue)
+            self._events.add(queue)
+            children = (with_inherited_state(child, world.queues) for child in world.child_queues(queue.name))
+            changed += (child for child in children if child is not world.queues[child.name])
 
     @property
     def update_status(self) -> Callable[[Pod, str, PodStatus], None]:
@@ -235,6 +250,10 @@ class Scheduler:
         self.retries.changed()
         self._sessions.observe_deletion(obj)
         self._events.delete(obj)
+        if type(obj) is Queue:
+            for child in self.world.child_queues(obj.name):
+                if (reopened := with_own_state(child)) is not child:
+                    self._add_queue(reopened)
 
     def activate(self, pods: Sequence[Pod]) -> None:
         """Force waiting pods to the active queue, as upstream's Activate does."""

@@ -12,6 +12,7 @@ from typing import Any
 from gangsched.api import Engine, Source
 from gangsched.documents.columns import duration, listed
 from gangsched.documents.errors import found, printable
+from gangsched.engine.cluster.closed_queues import is_closed_by_parent
 from gangsched.host.server.node_updates import has_status, updated_node
 from gangsched.host.server.sources import deleted_by_watch
 from gangsched.manifests.kueue.store import is_of_kueue
@@ -114,7 +115,11 @@ class Changes:
             node = world.nodes[name]
             if node.allocatable.pods and POOL_NAME not in node.labels:
                 self._added_nodes.setdefault(name, engine.now)
-        self._queues |= {name: None for name, queue in world.queues.items() if queue is not queues.get(name)}
+        for name, queue in world.queues.items():
+            old = queues.get(name)
+            follows_parent = old is not None and is_closed_by_parent(old) != is_closed_by_parent(queue)
+            if queue is not old and not follows_parent:
+                self._queues[name] = None
         for name in (ROOT_QUEUE, DEFAULT_QUEUE, *(queue.parent for queue in world.queues.values())):
             self._queues.pop(name, None)
 

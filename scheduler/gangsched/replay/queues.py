@@ -11,6 +11,7 @@ from attrs import evolve, frozen
 from gangsched.api import Engine
 from gangsched.documents.columns import listed
 from gangsched.documents.errors import found, printable
+from gangsched.engine.cluster.closed_queues import closed_with_parents
 from gangsched.host.kueue.by_weight import not_carried_over
 from gangsched.host.options import KueueOptions, removes_local_queues
 from gangsched.manifests import Decoder
@@ -363,18 +364,6 @@ class ReplayQueues:
                 f"no job is in any of the Queues that the input defines ({listed(map(printable, own))}), so those have "
                 f"no effect on the fair sort; the jobs are in {used}. Check the queues' names, or {fix}"
             )
-
-
-def closed_with_parents(queues: Collection[Queue]) -> list[Queue]:
-    """Return the queues, with each descendant of a closed queue closed too, as Volcano's controller does.
-
-    Upstream: ``syncHierarchicalQueue``.
-    """
-    closed = {queue.name for queue in queues if queue.state in ("Closed", "Closing")}
-    below: set[str] = set()
-    while children := {queue.name for queue in queues if queue.parent in closed} - closed:
-        closed, below = closed | children, below | children
-    return [evolve(queue, state="Closed") if queue.name in below else queue for queue in queues]
 
 
 def _names_a_local_queue(event: TraceEvent) -> bool:

@@ -63,6 +63,7 @@ class World:
     disruption_budgets: dict[str, PodDisruptionBudget] = field(factory=dict)
     selector_owners: dict[str, SelectorOwner] = field(factory=dict)
     queues: dict[str, Queue] = field(factory=dict)
+    _queues_by_parent: dict[str, dict[str, Queue]] = field(factory=dict, init=False)
     hypernodes: dict[str, HyperNode] = field(factory=dict)
     resource_quotas: dict[str, ResourceQuota] = field(factory=dict)
     pools: dict[str, Pool] = field(factory=dict, kw_only=True)
@@ -175,14 +176,24 @@ class World:
 
     def set_queue(self, name: str, queue: Queue | None) -> None:
         """Add or update a Queue, or delete it if ``queue`` is None."""
+        if (old := self.queues.get(name)) is not None:
+            del self._queues_by_parent[old.parent][name]
+            if not self._queues_by_parent[old.parent]:
+                del self._queues_by_parent[old.parent]
         if queue is None:
             del self.queues[name]
         else:
             self.queues[name] = queue
+            self._queues_by_parent.setdefault(queue.parent, {})[name] = queue
         self.version += 1
         self.listed += 1
         if self.accounts is not None:
             self.accounts.set_queue(name, queue)
+
+    def child_queues(self, parent: str) -> list[Queue]:
+        """Return the Queues that name this parent, in name order."""
+        children = self._queues_by_parent.get(parent, {})
+        return [children[name] for name in sorted(children)]
 
     # --- pods -------------------------------------------------------------------------------------------------------
 
@@ -422,6 +433,8 @@ class World:
             self.keep_accounts(snapshot).restore_state(state["accounts"])
         for kind, objects in state["objects"].items():
             self._objects_by_kind()[kind].update(objects)
+        for name, queue in self.queues.items():
+            self._queues_by_parent.setdefault(queue.parent, {})[name] = queue
         self.store.restore_state(state.get("store", {}))
         self._assumed.update(state["assumed"])
         self.table.restore_state(state["table"])

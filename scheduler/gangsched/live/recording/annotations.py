@@ -32,7 +32,7 @@ _NAMES_BY_PREFIX = {
     "storageclass.kubernetes.io/": "is-default-class",
     "volcano.sh/": "hierarchy hierarchy-weights job-name network-topology-highest-tier network-topology-mode"
     " nodegroup-resource-limits preemptable resource-strategy-scoring-type resource-strategy-weight sla-waiting-time"
-    " task-priority task-spec",
+    " task-priority task-spec closed-by-parent",
     "volume.beta.kubernetes.io/": "storage-class",
     "volume.kubernetes.io/": "selected-node",
     "yunikorn.apache.org/": "task-group-name",

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from gangsched.api import Engine
 from gangsched.documents.columns import listed
 from gangsched.documents.errors import printable
+from gangsched.engine.cluster.closed_queues import closing_queue
 from gangsched.engine.inspection import Inspector
 from gangsched.replay.results.records import JobRecord, Records
 from gangsched_framework.fair_order import queue_refusal
@@ -97,7 +98,9 @@ def _in_volcanos_queues(engine: Engine, waiting: list[JobRecord], *, is_over: bo
         refusal = queue_refusal(job.queue, queues.get(job.queue))
         if refusal and refusal.lower() in (job.why or "").lower():
             if_absent = "name a Queue in its place" if is_namespace_queue(job.queue) else "add that Queue"
-            yield _Stuck(job.queue, refusal, "open it" if job.queue in queues else if_absent)
+            closed = closing_queue(queues[job.queue], queues) if job.queue in queues else None
+            if_closed = f"open queue {closed.name} above it" if closed and closed.name != job.queue else "open it"
+            yield _Stuck(job.queue, refusal, if_closed if job.queue in queues else if_absent)
         elif (cause := causes.get(job.key)) is not None and (fix := _fix_of(cause, engine, is_over=is_over)):
             yield _Stuck(job.queue, cause.message or str(cause.limit), fix)
 

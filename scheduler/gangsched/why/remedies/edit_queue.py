@@ -10,6 +10,7 @@ from typing import Any
 
 from attrs import evolve
 
+from gangsched.engine.cluster.closed_queues import closing_queue
 from gangsched.why.documents import quantity
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.proof import Prover
@@ -33,6 +34,8 @@ def open_queue(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[R
     elif queue is not None and queue.state != "Open":
         above = filter(None, map(cluster.view.queues.get, reversed(lineage(cluster, name))))
         closed = [each for each in above if each.state != "Open"]  # Volcano opens no child of a closed queue
+        # A queue that only its parent has closed reopens with that parent.
+        closed = [each for each in closed if closing_queue(each, cluster.view.queues) in (each, None)]
         change = Change(patch=tuple((evolve(each, state="Open"), {"status": {"state": "Open"}}) for each in closed))
         text = f"open queue {', then '.join(each.name for each in closed)}"
         yield prover.proved(Remedy("open-queue", text, change))
