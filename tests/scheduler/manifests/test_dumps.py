@@ -240,10 +240,10 @@ def test_job_fields_that_need_each_other(read, fields, wrong):
         read([written("Job", "batch/v1", {**fields, "template": template})])
 
 
-def test_volcano_takes_the_queue_from_the_pods_and_not_from_their_owner(read):
+def test_a_queue_on_the_owner_counts_with_a_warning_that_volcano_takes_it_from_the_pods(read):
     queue = "scheduling.volcano.sh/queue-name"
     template = {"spec": {"containers": CONTAINERS, "restartPolicy": "Never", "schedulerName": "volcano"}}
     annotations = {queue: "research", "scheduling.volcano.sh/group-min-member": "1"}
     loaded = read([written("Job", "batch/v1", {"template": template}, annotations=annotations)])
-    assert loaded.objects[0].annotations[queue] == "default"
+    assert loaded.objects[0].annotations[queue] == "research"
     assert "reads it on the pod template" in loaded.warnings[0]

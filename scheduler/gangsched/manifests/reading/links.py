@@ -21,6 +21,7 @@ from gangsched.manifests.reading.uncreated import lacks_pods, reports_pods, uncr
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.keys import key_of, key_of_manifest, keys_of, workload_key
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.queue_names import annotated_queue, with_dumped_queues
 from gangsched.manifests.workloads.registry import WorkloadKinds
 from gangsched_framework.errors import InputError
 from gangsched_framework.job_rules import priority_with_pods
@@ -108,6 +109,8 @@ class Links:
     """The workloads whose pods the dump should hold, each with its file."""
     _dumped: list[Raw] = field(factory=list)
     """The workloads of a dump that have not finished."""
+    _queues: dict[str, str] = field(factory=dict)
+    """The queues that dumped workloads name in their own annotations, by the workloads' keys."""
     _has_coscheduling: bool = False
 
     def add(self, manifest: Raw, decoded: Sequence[ClusterObject], where: str) -> None:
@@ -118,6 +121,8 @@ class Links:
         meta, is_workload = manifest.get("metadata"), self._context.kinds.expands(manifest)
         if is_workload and is_from_server(manifest) and wants_pods(manifest):
             self._dumped.append(manifest)
+        if (queue := annotated_queue(manifest)) and dig(meta, "uid") and self._context.kinds.of_manifest(manifest).api:
+            self._queues[key_of_manifest(manifest)] = queue
         if isinstance(meta, dict) and isinstance(meta.get("ownerReferences"), list):
             self._note_controller(manifest["kind"], meta)
         elif meta and self._context.has_cluster_pods and is_workload:
@@ -137,13 +142,16 @@ class Links:
     def resolved(self, objects: list[ClusterObject]) -> list[ClusterObject]:
         """Fill in the derived values of ``objects``, in place."""
         to_regroup = self._link_to_regrouping_workloads(objects)
-        if not (self._owners or self._budgets or self._expected or self._dumped or self._has_coscheduling):
+        if not (
+            self._owners or self._budgets or self._expected or self._dumped or self._queues or self._has_coscheduling
+        ):
             return objects
         self._fill_in_from_related(objects)
         self._regroup(objects, to_regroup)
         untraced = self._untraced_pods(objects) if self._dumped or self._expected else {}
         objects += self._uncreated(objects, untraced) if self._dumped else ()
         self._name_workloads_without_pods(untraced)
+        objects[:] = with_dumped_queues(objects, self._queues)
         return objects
 
     def _link_to_regrouping_workloads(self, objects: Iterable[ClusterObject]) -> dict[str, dict[str, int]]:

@@ -23,6 +23,7 @@ from gangsched.manifests.reading.unchecked import dig, items_at
 from gangsched.manifests.workloads.counts import values_of
 from gangsched.manifests.workloads.keys import key_of_manifest
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.queue_names import with_queue
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.objects import DEFAULT_SCHEDULER, ClusterObject, Pod, PodGroup, PriorityClass
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -59,7 +60,8 @@ def _expanded(context: Context, manifest: Raw) -> list[ClusterObject]:
     context.label, context.manifest = f"{kind.scope.kind}/{meta.name}", manifest
     warn_of_marks(context, kind.scope.kind, meta.labels, meta.annotations)
     reader = PodReader(context, Templates(context))
-    return kind.expand(Workload(context, reader, manifest, meta, meta.creation_timestamp))
+    workload = Workload(context, reader, manifest, meta, meta.creation_timestamp)
+    return with_queue(workload, kind.expand(workload))
 
 
 def reports_pods(manifest: Raw) -> bool:

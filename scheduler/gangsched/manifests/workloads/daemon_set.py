@@ -13,6 +13,7 @@ from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.kind import WorkloadKind
+from gangsched.manifests.workloads.queue_names import annotated_queue, in_owners_queue
 from gangsched.manifests.workloads.workload import Member, Workload, require_matching_labels
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import Pod, SelectorOwner
@@ -65,6 +66,7 @@ def _template(context: Context, manifest: Raw, meta: Metadata) -> Pod:
     if context.strict:
         require_matching_labels(spec)
     (pod,) = workload.pods(spec.get("template"), ("spec", "template"), [Member(meta.name)], workload.owner)
+    pod = in_owners_queue(workload, pod, annotated_queue(manifest))
     if dig(spec, "updateStrategy", "type") == "OnDelete" and not context.from_server:
         workload.unmodelled("spec.updateStrategy.type")
     taints = _ALWAYS_TOLERATED | ({"network-unavailable": "NoSchedule"} if pod.spec.host_network else {})

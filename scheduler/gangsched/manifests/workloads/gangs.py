@@ -11,6 +11,7 @@ from gangsched.documents.errors import Step, printable
 from gangsched.manifests.objects.groups import COSCHEDULING_API, VOLCANO_API, gang_policy
 from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.workloads.kind import MIN_MEMBER
+from gangsched.manifests.workloads.queue_names import in_owners_queue, in_queue, with_queue
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import InputError
 from gangsched_framework.hypernodes import NetworkTopology
@@ -51,7 +52,7 @@ def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Clu
     """
     context, kind = workload.context, workload.manifest["kind"]
     if not pods or context.operator_gangs == "never" or any(pod.group_name for pod in pods):
-        return [*pods]
+        return with_queue(workload, pods, gang.queue)
     if context.operator_gangs == "auto":
         scheduler = _gang_scheduler(pods)
         evidence = f"schedulerName {scheduler}" if scheduler else gang.evidence
@@ -62,7 +63,7 @@ def assume_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Clu
                     "--operator-gangs always"
                 )
                 context.warn_per_object(f"no gang {kind}", text)
-            return [*pods]
+            return with_queue(workload, pods, gang.queue)
         text = (
             f"gangsched has assumed that its operator creates a gang, as the workload has {evidence}; override with "
             "--operator-gangs never"
@@ -78,7 +79,7 @@ def as_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Cluster
     """
     if not workload.context.groups:
         workload.context.warn_off(GROUPS, "its gang")
-        return [*pods]
+        return [in_queue(pod, gang.queue) for pod in pods]
     scheduler = _gang_scheduler(pods) or gang.scheduler or (VOLCANO if gang.queue else DEFAULT_SCHEDULER)
     minimum = len(pods) if gang.minimum is None else gang.minimum
     if minimum < 0 and workload.context.kinds.of_manifest(workload.manifest).is_users:
@@ -104,6 +105,7 @@ def as_gang(workload: Workload, pods: Sequence[Pod], gang: Gang) -> list[Cluster
         group = evolve(
             group, api_group=COSCHEDULING_API, priority=priority, min_resources=needs if is_checked else None
         )
+        group = in_queue(group, gang.queue)
     members = [
         evolve(
             pod,
@@ -119,12 +121,8 @@ def with_min_member(
     workload: Workload, pods: Sequence[Pod], name: str, annotations: Mapping[str, str]
 ) -> list[ClusterObject]:
     """The pods of a built-in controller, in a gang if its annotations ask Volcano for one (buildPodGroupFromPod)."""
-    owners_queue = QUEUE_NAME in annotations and any(
-        QUEUE_NAME not in pod.annotations and not pod.group_name for pod in pods[:1]
-    )
-    if owners_queue:
-        warning = f"{QUEUE_NAME}: this annotation selects no queue here; Volcano reads it on the pod template"
-        workload.context.warn_per_object(QUEUE_NAME, warning)
+    if owners_queue := annotations.get(QUEUE_NAME):
+        pods = [in_owners_queue(workload, pod, owners_queue) for pod in pods]
     topology = NetworkTopology.of_pod(pods[0].annotations) if pods and VOLCANO in pods[0].scheduler_name else None
     text = annotations.get(MIN_MEMBER, "1" if topology else None)
     if text is None or not pods or pods[0].group_name:

@@ -22,6 +22,7 @@ from gangsched.manifests.reading.own_annotations import DURATION, warn_of_durati
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.keys import key_of, kind_name
+from gangsched.manifests.workloads.queue_names import with_queue
 from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import ClusterObject, Group, Pod, PodGroup
@@ -219,7 +220,7 @@ class Workload:
             meta = read_metadata(self.context, Scope(kind.kind, namespaced=True), named, self.now, self.meta)
             child = Workload(self.context, self.reader, manifest, meta, self.now, self.earlier)
             child._pods = self._pods
-            objects = kind.expand(child)
+            objects = with_queue(child, kind.expand(child))
         except InputError as error:
             raise error.under(*path) from None
         self._pods = child._pods

@@ -16,6 +16,7 @@ from gangsched.manifests.workloads.exclusive import exclusive
 from gangsched.manifests.workloads.group_template import warn_of_delegation
 from gangsched.manifests.workloads.job.pods import INDEX, job_pods, with_job_group
 from gangsched.manifests.workloads.lost_pods import number_at
+from gangsched.manifests.workloads.queue_names import annotated_queue, in_owners_queue
 from gangsched.manifests.workloads.scheduling import sets_group, with_pod_group
 from gangsched.manifests.workloads.workload import Workload, with_spec
 from gangsched_framework.durations import DURATION
@@ -196,6 +197,8 @@ def _job(
     path = ("spec", "replicatedJobs", index, "template", "spec")
     pods = job_pods(workload, spec, name, path, labels=marks, annotations=marks, defaults=_RESTART_POLICY)
     pods = [evolve(pod, labels={**pod.labels, _PRIORITY: _priority_label(pod)}) for pod in pods]
+    if queue := annotated_queue(template):
+        pods = [in_owners_queue(workload, pod, queue) for pod in pods]
     if topology_key and pods:
         # Only Jobs of equal priority exclude each other, so that a Job of higher priority can take a domain by
         # preemption.

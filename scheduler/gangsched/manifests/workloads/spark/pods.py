@@ -10,6 +10,7 @@ from gangsched.documents.errors import Step, describe, found
 from gangsched.manifests.reading.amounts import amount_of, amounts_of
 from gangsched.manifests.reading.fields import Raw, texts
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang
+from gangsched.manifests.workloads.queue_names import with_queue
 from gangsched.manifests.workloads.workload import Member, Workload
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
@@ -52,9 +53,11 @@ def expand_spark(workload: Workload) -> list[ClusterObject]:
     workload.reserve(sum(counts.values()), "spec", "executor", "instances")
     pods = [pod for role, count in counts.items() for pod in _pods(workload, role, count)]
     _name_unmodelled(workload)
-    if spec.get("batchScheduler") != VOLCANO or workload.context.operator_gangs == "never":
+    if spec.get("batchScheduler") != VOLCANO:
         return [*pods]
     options, path = spec.get("batchSchedulerOptions") or {}, ("spec", "batchSchedulerOptions")
+    if workload.context.operator_gangs == "never":
+        return with_queue(workload, pods, options.get("queue") or "")
     try:
         written = amounts_of(options.get("resources"), round_up=True)
     except InputError as error:

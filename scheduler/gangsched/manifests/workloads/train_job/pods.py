@@ -15,6 +15,7 @@ from gangsched.manifests.reading.fields import Raw, texts
 from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.gangs import VOLCANO, Gang, as_gang, assume_gang
 from gangsched.manifests.workloads.job_set.pods import expand_job_set_spec
+from gangsched.manifests.workloads.queue_names import with_queue
 from gangsched.manifests.workloads.workload import Workload
 from gangsched_framework.errors import InputError, path_text
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Pod
@@ -55,7 +56,7 @@ def expand_train_job(workload: Workload) -> list[ClusterObject]:
         ) from None
     pods = [obj for obj in objects if isinstance(obj, Pod)]
     if len(pods) < len(objects):  # the JobSet has groups of its own, so no gang is added
-        return objects
+        return with_queue(workload, objects, annotations.get(QUEUE_NAME, ""))
     policy = runtime.get("podGroupPolicy") or {}
     try:
         topology = read_network_topology(workload.context, policy.get(VOLCANO) or {})

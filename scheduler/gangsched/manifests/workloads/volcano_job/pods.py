@@ -18,6 +18,7 @@ from gangsched.manifests.reading.amounts import amount_of
 from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.reading.fields import Raw, each, need, part, unique
 from gangsched.manifests.reading.names import DNS_LABEL
+from gangsched.manifests.workloads.queue_names import queue_of_volcano_job
 from gangsched.manifests.workloads.workload import Member, Workload
 from gangsched_framework.errors import InputError
 from gangsched_framework.hypernodes import SubGroupPolicy
@@ -47,6 +48,7 @@ def expand_volcano_job(workload: Workload) -> list[ClusterObject]:
     if workload.context.strict:
         _validate(spec, tasks, sum(replicas))
     _name_unmodelled(workload, spec, tasks)
+    spec = {**spec, "queue": queue_of_volcano_job(workload, tasks)}
     group = _group(workload, spec, tasks)
     objects: list[ClusterObject] = [] if group is None else [group]
     defaults = {"schedulerName": spec.get("schedulerName") or DEFAULT_SCHEDULER}

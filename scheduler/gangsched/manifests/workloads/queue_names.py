@@ -1,0 +1,118 @@
+"""Copies the queue that a workload names to where the scheduler reads it: a root group, or a pod without a group.
+
+A name that already stands there is kept.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, TypeVar
+
+from attrs import evolve
+
+from gangsched.manifests.dumps.server import is_from_server
+from gangsched.manifests.reading.fields import Raw
+from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.keys import keys_of
+from gangsched_framework.objects import QUEUE_NAME, ClusterObject, EntityKey, Group, Pod
+from gangsched_framework.volcano.tiers import VOLCANO
+
+if TYPE_CHECKING:
+    from gangsched.manifests.workloads.workload import Workload
+
+_Member = TypeVar("_Member", bound=Pod | Group)
+
+
+def annotated_queue(manifest: Raw | None) -> str:
+    """Return the queue in the annotations of a manifest or a pod template, or ''."""
+    return text_at(manifest, "metadata", "annotations", QUEUE_NAME)
+
+
+def in_queue(obj: _Member, queue: str) -> _Member:
+    """Return the pod or group with the name of ``queue``, unless it names a queue already."""
+    if not queue or obj.annotations.get(QUEUE_NAME):
+        return obj
+    return evolve(obj, annotations={**obj.annotations, QUEUE_NAME: queue})
+
+
+def in_owners_queue(workload: Workload, pod: Pod, queue: str) -> Pod:
+    """Return the pod in the ``queue`` that its owner names, unless its template names one."""
+    moved = in_queue(pod, queue)
+    if moved is pod or pod.group_name or VOLCANO not in pod.scheduler_name:
+        return moved
+    return moved if _may_differ_from_volcano(workload, "on the pod template") else pod
+
+
+def queue_of_volcano_job(workload: Workload, tasks: Iterable[Raw]) -> str:
+    """Return a Volcano Job's ``spec.queue``, or else the queue in its own or a task's annotations, or ''."""
+    if queue := text_at(workload.spec, "queue"):
+        return queue
+    places = (workload.manifest, *(task.get("template") for task in tasks))
+    queue = next(filter(None, map(annotated_queue, places)), "")
+    return queue if queue and _may_differ_from_volcano(workload, "in spec.queue") else ""
+
+
+def _may_differ_from_volcano(workload: Workload, place: str) -> bool:
+    """Return whether a queue counts although Volcano reads it only at ``place``, and warn if it does.
+
+    It does not count for a cluster's workload, because an answer about that must say what the real Volcano does.
+    """
+    if is_from_server(workload.manifest):
+        return False
+    text = f"{QUEUE_NAME}: gangsched uses this queue, but a real Volcano reads it {place}; name it there"
+    workload.context.warn_per_object(f"{QUEUE_NAME} {place}", text)
+    return True
+
+
+def with_queue(workload: Workload, objects: Sequence[ClusterObject], queue: str = "") -> list[ClusterObject]:
+    """Return a workload's expanded objects in its queue. ``queue`` is one that its spec names."""
+    own = queue or workload.meta.annotations.get(QUEUE_NAME, "")
+    return _with_queues(objects, lambda pod: in_owners_queue(workload, pod, own), lambda _: own)
+
+
+def with_dumped_queues(objects: Sequence[ClusterObject], queues: Mapping[str, str]) -> list[ClusterObject]:
+    """Return a dump's objects in their workloads' queues. ``queues`` has those that workloads name, by their keys.
+
+    Volcano's pods and groups stay as they are, since the real Volcano has chosen their queues.
+    """
+
+    def owners_queue(pod: Pod) -> str:
+        if not queues or VOLCANO in pod.scheduler_name:
+            return ""
+        return next(filter(None, map(queues.get, keys_of(pod))), "")
+
+    return _with_queues(objects, lambda pod: in_queue(pod, owners_queue(pod)), owners_queue)
+
+
+def _with_queues(
+    objects: Sequence[ClusterObject], moved: Callable[[Pod], Pod], owners_queue: Callable[[Pod], str]
+) -> list[ClusterObject]:
+    """Give each root that a workload owns the queue of that owner, or else the first one that its pods name.
+
+    Each pod outside such a tree is replaced by ``moved(pod)``.
+    """
+    groups = {obj.key: obj for obj in objects if isinstance(obj, Group) and obj.workload}
+    roots = {key: _root_of(key, groups) for key in groups}
+    of_roots: dict[EntityKey, str] = {}
+    result = list(objects)
+    for index, pod in enumerate(objects):
+        if not isinstance(pod, Pod):
+            continue
+        if pod.group_key is None or (root := roots.get(pod.group_key)) is None:
+            result[index] = moved(pod)
+        elif root not in of_roots and (queue := owners_queue(pod) or pod.annotations.get(QUEUE_NAME)):
+            of_roots[root] = queue
+    if not of_roots:
+        return result
+    return [in_queue(obj, of_roots.get(obj.key, "")) if isinstance(obj, Group) else obj for obj in result]
+
+
+def _root_of(key: EntityKey, groups: Mapping[EntityKey, Group]) -> EntityKey | None:
+    """Return the key of the group's root, or None if that is not among ``groups``."""
+    seen = set()
+    while key in groups and key not in seen:
+        seen.add(key)
+        if (parent := groups[key].parent_key) is None:
+            return key
+        key = parent
+    return None
