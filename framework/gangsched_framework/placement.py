@@ -35,7 +35,10 @@ class Placement:
 
 @value
 class Progress:
-    """How far a group has come: ``remaining`` pods or child groups are untried, and ``scheduled`` count as placed."""
+    """How far a group has come: ``remaining`` pods or child groups are untried, and ``scheduled`` count as placed.
+
+    Upstream: ``PlacementProgress``.
+    """
 
     remaining: int
     scheduled: int

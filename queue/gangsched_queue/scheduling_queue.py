@@ -74,7 +74,10 @@ class SchedulingQueue:
         self.arrivals = 0
         """How many pods have entered the queue."""
         self.last_popped: EntityKey | None = None
-        """The tree whose cycle is open. Its members wait in ``pending`` until the cycle ends."""
+        """The tree whose cycle is open. Its members wait in ``pending`` until the cycle ends.
+
+        Upstream: ``isLastPoppedEntity``.
+        """
         self._popped_at = 0
         """The position in ``in_flight`` at which that tree's members were popped."""
 
@@ -409,6 +412,8 @@ class SchedulingQueue:
 
         The tree goes to activeQ if ``root_status`` is Success, and to backoffQ otherwise. Call this for every popped
         tree. Raises InvariantError when the tree is queued already.
+
+        Upstream's ``requeueWithoutBackoff`` and ``preserveTimestamp`` are decided here.
         """
         if self.waiting.find_tree(popped.key) is not None:
             raise InvariantError(f"{popped.key} ends its cycle, but is queued already")

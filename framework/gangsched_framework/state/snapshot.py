@@ -120,7 +120,10 @@ class Snapshot:
         return [infos[row] for row in sorted(self.table.affinity_pods)]
 
     def scheduled(self, leaf: EntityKey) -> int:
-        """Return how many pods of a PodGroup are bound or assumed, including those that this cycle may still revert."""
+        """Return how many pods of a PodGroup are bound or assumed, including those that this cycle may still revert.
+
+        Upstream: ``ScheduledPodsCount``.
+        """
         return self.forest.scheduled_count(leaf) + self._group_delta.get(leaf, 0)
 
     def requested_by(self, namespace: str | frozenset[str]) -> Resources:

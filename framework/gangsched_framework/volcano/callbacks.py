@@ -69,14 +69,14 @@ class Callbacks:
     # --- orders: the first plugin that tells two items apart decides, whatever its tier -----------------------------
 
     def add_queue_order(self, key: Callable[[QueueInfo], Any]) -> None:
-        """Add a sort key for queues.
+        """Add a sort key for queues. Volcano: ``QueueOrderFn``.
 
         The queue with the smallest key is served first, and later plugins only break ties.
         """
         self._add("queue_order", "enableQueueOrder", key)
 
     def add_job_order(self, key: Callable[[JobInfo], Any]) -> None:
-        """Add a sort key for the jobs of a queue.
+        """Add a sort key for the jobs of a queue. Volcano: ``JobOrderFn``.
 
         The job with the smallest key is served first, and later plugins only break ties.
         """
@@ -212,7 +212,10 @@ class Callbacks:
         self._add("preemptable", "enablePreemptable", choose)
 
     def add_reclaimable(self, choose: VictimFilter) -> None:
-        """Add a filter of the victims that reclaim may take from other queues. It works like ``add_preemptable``."""
+        """Add a filter of the victims that reclaim may take from other queues. It works like ``add_preemptable``.
+
+        Volcano: ``ReclaimableFn``.
+        """
         self._add("reclaimable", "enableReclaimable", choose)
 
     def add_gang_evictable(self, choose: Callable[[JobInfo, Sequence[TaskInfo]], Sequence[TaskInfo] | None]) -> None:

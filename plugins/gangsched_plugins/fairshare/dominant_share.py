@@ -17,7 +17,7 @@ class DominantShare:
 
 
 def dominant_share(allocated: Amounts, total: Amounts) -> DominantShare:
-    """max over the resources of ``total`` of allocated / total.
+    """max over the resources of ``total`` of allocated / total. Volcano: ``calculateShare``.
 
     Ties keep the earlier of cpu, memory, others by name. ``pods`` is a resource like any other; resources that
     ``total`` does not have are ignored.

@@ -89,7 +89,10 @@ class HdrfTree:
     # --- changes ----------------------------------------------------------------------------------------------------
 
     def place(self, path: Sequence[str], weights: Sequence[float]) -> HdrfNode:
-        """The inner node at ``path`` below the root, made if need be. An existing node keeps its first weight."""
+        """The inner node at ``path`` below the root, made if need be. An existing node keeps its first weight.
+
+        Volcano: ``buildHierarchy``.
+        """
         node = self.root
         for name, weight in zip(path, weights, strict=True):
             child = node.children.get(name)
@@ -176,7 +179,10 @@ class HdrfTree:
             node = node.parent
 
     def _combine(self, node: HdrfNode) -> bool:
-        """Recompute an inner node from its children. Returns False if nothing changed."""
+        """Recompute an inner node from its children. Returns False if nothing changed.
+
+        Volcano: ``updateHierarchicalShare``.
+        """
         before = node.allocated, node.share, node.saturated
         holding: list[HdrfNode] = list(node.holding.values())
         least = min([self._weighed(child) for child in holding if child.share and not child.saturated], default=1.0)
@@ -212,6 +218,7 @@ class HdrfTree:
                 node.parent.unsaturated += -1 if saturated else 1
 
     def _saturated(self, leaf: HdrfNode) -> bool:
+        """Return whether the job counts as unable to grow. Volcano: ``resourceSaturated``."""
         request = leaf.request
         assert request is not None
         rows = zip(leaf.allocated, request, self._demanding, strict=True)

@@ -33,8 +33,8 @@ def _number(text: str) -> float:
 def compare_paths(tree: HdrfTree, left: Sequence[str], right: Sequence[str]) -> float:
     """Compare two paths below the root: negative if ``left`` goes first, positive if ``right`` does, else 0.
 
-    This is Volcano's comparison. It is not transitive for paths of different depths, because paths that tie down to the
-    shorter depth count as equal. To sort, use ``path_key``.
+    This is Volcano's ``compareQueues``. It is not transitive for paths of different depths, because paths that tie down
+    to the shorter depth count as equal. To sort, use ``path_key``.
     """
     steps = zip(levels(tree, left), levels(tree, right), strict=False)
     for (saturated, share), (other_saturated, other_share) in steps:

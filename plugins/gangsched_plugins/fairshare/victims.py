@@ -16,7 +16,7 @@ from gangsched_plugins.fairshare.hdrf import HdrfTree, Vector
 from gangsched_plugins.fairshare.hdrf_order import compare_paths
 
 SHARE_TOLERANCE = 1e-6
-"""How much two dominant shares may differ and still count as equal."""
+"""How much two dominant shares may differ and still count as equal. Volcano: ``shareDelta``."""
 
 
 @frozen

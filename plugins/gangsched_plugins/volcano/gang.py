@@ -44,6 +44,7 @@ class Gang(InTreePlugin):
 
 
 def _invalid(job: JobInfo) -> Refusal | None:
+    """Return why the job has too few pods to be tried, or None. Volcano: ``JobValidFn``."""
     if job.roles and any(job.roles[role].valid < minimum for role, minimum in job.role_minimums.items()):
         return Refusal("NotEnoughPodsOfTask", "Not enough valid pods of each task for gang-scheduling")
     if job.group.sub_groups and not _policies_met(job, job.sub_jobs):
@@ -60,6 +61,7 @@ def _policies_met(job: JobInfo, counted: Sequence[SubJobInfo]) -> bool:
 
 
 def _ready(job: JobInfo) -> bool:
+    """Return whether the job, its tasks and its subgroups have their minimums. Volcano: ``JobReadyFn``."""
     if not job.is_ready or not _roles_met(job, pipelined=False):
         return False
     return not job.group.sub_groups or _policies_met(job, [each for each in job.sub_jobs if each.is_ready])
@@ -81,7 +83,10 @@ def _pipelined(job: JobInfo) -> Vote:
 
 
 def _above_minimum(preemptor: TaskInfo, candidates: Sequence[TaskInfo]) -> list[TaskInfo]:
-    """The first candidates of each job, as many as it can lose and still have its minimum."""
+    """The first candidates of each job, as many as it can lose and still have its minimum.
+
+    Volcano: ``PreemptableFn``.
+    """
     taken: dict[JobInfo, int] = {}
     victims = []
     for task in candidates:

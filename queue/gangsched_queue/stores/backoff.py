@@ -14,7 +14,10 @@ def backoff_count(params: QueueingParams) -> int:
 
 
 def backoff_duration(count: int, members: int, settings: QueueSettings) -> int:
-    """The backoff after ``count`` failures. It doubles each time, up to a maximum that grows with √members."""
+    """The backoff after ``count`` failures. It doubles each time, up to a maximum that grows with √members.
+
+    It must grow at each step until its maximum, because ``BackoffQueue.durations`` stops where it does not.
+    """
     if count == 0 or settings.max_backoff == 0:
         return 0
     maximum = settings.max_backoff
