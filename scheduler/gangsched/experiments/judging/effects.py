@@ -1,7 +1,8 @@
 """The effect of a change on a metric, and whether it would hold on other days like those of the trace.
 
-Every resample keeps the trace's jobs, and so its luck. The resamples alone would call chance an effect. So the interval
-also holds a jackknife over the days of arrival, and an effect is clear only if both say so.
+All resamples use the same jobs, so their variance leaves out the sampling error of the trace itself. A confidence
+interval from them alone would be too narrow. The reported interval therefore also covers a jackknife interval, which
+leaves out one day of arrivals at a time. An effect is significant only if both intervals lie on one side of zero.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from gangsched.experiments.judging.metrics import has_interval, metric_named
 NEGLIGIBLE_SECONDS = 2
 """A scheduler's own timers cause differences up to this, such as the second until Volcano's next session."""
 NEGLIGIBLE_PART = 0.01
-"""A verdict calls no change of at most this part of a figure a rise or a fall."""
+"""The equivalence margin: a relative change of at most this size is reported as no difference."""
 LEAST_DAYS = 3
 DAYS_FOR_A_SIZE = 14
 """On fewer days of bursty load, the interval often misses the true size of an effect."""

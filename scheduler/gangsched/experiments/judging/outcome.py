@@ -107,7 +107,10 @@ class Outcome:
 
     @property
     def changed_runs(self) -> range:
-        """The runs whose harm the finding reports: the last if goals judge it, and else all but the first."""
+        """The indexes of the runs that are checked for regressions against the baseline, which is the first run.
+
+        If there are goals, only the last run is checked. Otherwise every run after the baseline is.
+        """
         count = len(self.runs)
         return range(max(1, count - 1) if self.goals else 1, count)
 
