@@ -67,7 +67,7 @@ def run_program(case, monkeypatch):
 @pytest.mark.quick(
     without=[
         *("0.1.0/replay-compare-sweep", "0.4.0/decisions", "0.5.0/fleet-and-maintenance"),
-        *("0.7.0/fixture", "0.8.0/fixture", "0.9.0/delay", "1.0.0/fixture"),
+        *("0.7.0/fixture", "0.8.0/fixture", "0.9.0/delay", "1.0.0/fixture", "1.1.0/benchmarks"),
         *("0.1.0/policy-presets", "0.1.0/supplied-plugins", "0.1.0/why-and-whatif", "0.2.0/presets-and-tables"),
         *("0.3.0/studies", "0.5.0/goals-and-markdown", "0.6.0/lost-work", "0.6.0/queue-check", "0.7.0/event-forms"),
         *("0.8.0/turns-and-reclaim", "0.9.0/grove-and-dynamo", "1.0.0/ages", "1.0.0/changes-at-a-time"),
