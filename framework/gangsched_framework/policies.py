@@ -110,15 +110,19 @@ class Queue:
     creation_timestamp: int = UNSET
     affinity: NodeGroupAffinity | None = None
 
-    def __attrs_post_init__(self) -> None:
-        for name in QUEUE_AMOUNTS:
-            for resource, amount in (getattr(self, name) or {}).items():
-                if isinstance(amount, str):
-                    argument = f"{resource}={amount!r}" if resource.isidentifier() else f"**{ {resource: amount} }"
-                    raise GangschedError(
-                        f"Queue {self.name}: {name}: found the text {amount!r}, but expected a number of nano-units; "
-                        f"write make_queue({self.name!r}).{name}({argument}).obj(), from gangsched_framework.testing"
-                    )
+
+def require_nano_units(amounts: Mapping[str, object] | None) -> None:
+    """Raise GangschedError if one of a Queue's amounts is text.
+
+    The code that reads the amounts calls this. ``Queue`` itself must not, because programs and checkpoints of earlier
+    releases may have text in a field that their policy never reads.
+    """
+    for resource, amount in (amounts or {}).items():
+        if isinstance(amount, str):
+            raise GangschedError(
+                f"{resource}: found the text {amount!r}, but Queue(...) takes numbers of nano-units; use make_queue "
+                'from gangsched_framework.testing, as in make_queue("team").capability(gpu=4, memory="8Gi").obj()'
+            )
 
 
 def rooted_hierarchy(path: str, weights: str) -> tuple[str, str]:

@@ -64,10 +64,28 @@ def test_a_hierarchy_starts_at_the_root(given):
         (lambda: TEAM.hierarchy("root/team", "1"), "for each level"),
         (lambda: TEAM.hierarchy("root/team", "1/0"), "a positive number"),
         (lambda: make_pods(1).in_queue(TEAM), r"forget \.obj\(\)"),
-        (lambda: Queue("a", capability={"memory": "8Gi"}), r"make_queue\('a'\).capability\(memory='8Gi'\)"),
-        (lambda: Queue("a", guarantee={"amd.com/gpu": "4"}), r"guarantee\(\*\*{'amd.com/gpu': '4'}\)"),
     ],
 )
 def test_a_mistake_is_named(mistake, message):
     with pytest.raises(GangschedError, match=message):
         mistake()
+
+
+def engine_with_text(policy, field):
+    engine = Engine(policy=policy)
+    engine.apply(make_node("n").capacity(gpu=16, pods=110).obj(), Queue("team", **{field: {"nvidia.com/gpu": "4"}}))
+    engine.apply(gang("team", "team"))
+    engine.run()
+    return engine
+
+
+@pytest.mark.parametrize("field", ["capability", "guarantee"])
+@pytest.mark.parametrize("policy", ["proportion", "volcano", "kueue"])
+def test_text_in_the_class_gets_an_error_that_names_the_builder(policy, field):
+    with pytest.raises(GangschedError, match=r"found the text '4'.*nano-units.*make_queue"):
+        engine_with_text(policy, field)
+
+
+def test_text_that_the_policy_never_reads_breaks_no_program_and_no_checkpoint(tmp_path):
+    engine_with_text("fifo", "capability").save(tmp_path / "saved")
+    assert len(Engine.load(tmp_path / "saved").bindings) == 16

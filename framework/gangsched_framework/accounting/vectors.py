@@ -8,6 +8,7 @@ from itertools import repeat, zip_longest
 from operator import add, mul, sub
 
 from gangsched_framework.pod_requests import is_scalar
+from gangsched_framework.policies import require_nano_units
 from gangsched_framework.quantity import MILLI, UNIT, round_away
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
 
@@ -39,6 +40,7 @@ def written_amounts(nano_units: Mapping[str, int]) -> dict[str, int]:
 
     Resources that Volcano does not count are dropped.
     """
+    require_nano_units(nano_units)
     amounts = {}
     for name, nano in nano_units.items():
         if name in (MEMORY, PODS):

@@ -17,7 +17,7 @@ from gangsched.manifests.kueue.objects import HOLD, ClusterQueue, Quota, read_cl
 from gangsched.manifests.kueue.topology import HOSTNAME
 from gangsched.manifests.objects.queues import HIERARCHY
 from gangsched_framework.objects import Node, Queue
-from gangsched_framework.policies import ROOT_QUEUE
+from gangsched_framework.policies import ROOT_QUEUE, require_nano_units
 from gangsched_framework.quantity import UNIT
 from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
 
@@ -103,6 +103,8 @@ def _quotas_of(resource: str, capacity: int, queues: Sequence[Queue]) -> dict[st
     unit = UNIT // 1000 if resource == CPU else UNIT
     least, most = {}, {}
     for queue in queues:
+        require_nano_units(queue.guarantee)
+        require_nano_units(queue.capability)
         least[queue.name] = (queue.guarantee or {}).get(resource, 0) // unit
         capability = (queue.capability or {}).get(resource)
         # To Volcano, 0 means no limit for cpu and memory.
