@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from gangsched.host.default import Host
     from gangsched.host.loops import EvictionLoop
     from gangsched.host.view import ClusterView, GroupView, JobView, NodeView
+    from gangsched.manifests.writing.objects import to_manifest
     from gangsched.replay.options import ReplayOptions
     from gangsched.replay.run import Replay, engine_at, replay_trace
     from gangsched.whatif.result import WhatIf
@@ -76,6 +77,7 @@ __all__ = [
     "load_config",
     "replay_trace",
     "sweep",
+    "to_manifest",
 ]
 
 _NAMES_BY_MODULE = {
@@ -100,6 +102,7 @@ _NAMES_BY_MODULE = {
     "gangsched.host.default": ("Host",),
     "gangsched.host.loops": ("EvictionLoop",),
     "gangsched.host.view": ("ClusterView", "GroupView", "JobView", "NodeView"),
+    "gangsched.manifests.writing.objects": ("to_manifest",),
     "gangsched.replay.options": ("ReplayOptions",),
     "gangsched.replay.run": ("Replay", "engine_at", "replay_trace"),
     "gangsched.whatif.result": ("WhatIf",),

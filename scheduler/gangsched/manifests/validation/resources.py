@@ -23,13 +23,13 @@ def validate_resources(raw: Raw, *, pod_level: bool = False) -> None:
     for field, amounts in (("limits", limits), ("requests", requests)):
         for name, amount in amounts.items():
             _validate_name(name, field, pod_level)
-            if _is_whole(name) and amount % UNIT:
+            if is_whole(name) and amount % UNIT:
                 raise found("a fraction", "a whole number", field, name)
             if name.startswith(HUGE_PAGES):
                 _validate_pages(name, amount, field)
     for name, amount in requests.items():
         limit = limits.get(name)
-        if _is_whole(name) and amount != limit:
+        if is_whole(name) and amount != limit:
             what = "no limit" if limit is None else "a limit that differs from the request"
             raise found(what, "an equal limit, as this resource cannot be overcommitted", "requests", name)
         if limit is not None and amount > limit:
@@ -41,7 +41,7 @@ def validate_resources(raw: Raw, *, pod_level: bool = False) -> None:
 def require_whole(raw: Raw) -> None:
     """Reject a node's amounts if the number of pods or of a device is fractional."""
     for name, amount in amounts_of(raw, round_up=False).items():
-        if amount % UNIT and (name == PODS or _is_whole(name)):
+        if amount % UNIT and (name == PODS or is_whole(name)):
             raise found("a fraction", "a whole number", name)
 
 
@@ -65,7 +65,7 @@ def _validate_name(name: str, field: str, pod_level: bool) -> None:
         raise found("an unknown resource", allowed, field, name, hint=closest(name, REQUESTED))
 
 
-def _is_whole(name: str) -> bool:
+def is_whole(name: str) -> bool:
     """True for devices and huge pages. Their amounts must be whole, and the request must equal the limit."""
     return name.startswith(HUGE_PAGES) or (is_scalar(name) and "kubernetes.io/" not in name)
 

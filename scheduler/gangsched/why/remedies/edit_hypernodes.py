@@ -7,6 +7,7 @@ from typing import Any
 
 from attrs import asdict, evolve
 
+from gangsched.manifests.writing.parts import written
 from gangsched.why.causes.hypernodes import volcano_group
 from gangsched.why.model import Change, Remedy
 from gangsched.why.remedies.proof import Prover
@@ -45,7 +46,7 @@ def _widened(old: Group, new: Group, wider: NetworkTopology | None) -> Remedy:
     spec: dict[str, Any] = {}
     whose = []
     if new.network_topology != old.network_topology:
-        spec["networkTopology"] = wider and {"highestTierAllowed": None, "highestTierName": None, **_wish(wider)}
+        spec["networkTopology"] = wider and {"highestTierAllowed": None, "highestTierName": None, **written(wider)}
         whose.append("the job")
     if new.sub_groups != old.sub_groups:
         spec["subGroupPolicy"] = [*map(_policy, new.sub_groups)]
@@ -89,11 +90,6 @@ def _selector(selector: LabelSelector) -> dict[str, Any]:
     return {"matchLabels": dict(selector.match_labels), "matchExpressions": lines}
 
 
-def _wish(wish: NetworkTopology) -> dict[str, Any]:
-    fields = {"highestTierAllowed": wish.tier, "highestTierName": wish.tier_name or None}
-    return {"mode": "hard" if wish.hard else "soft", **{key: each for key, each in fields.items() if each is not None}}
-
-
 def _policy(policy: SubGroupPolicy) -> dict[str, Any]:
     return {
         "name": policy.name,
@@ -101,5 +97,5 @@ def _policy(policy: SubGroupPolicy) -> dict[str, Any]:
         "minSubGroups": policy.minimum,
         "matchLabelKeys": list(policy.label_keys),
         **({"labelSelector": _selector(policy.selector)} if policy.selector else {}),
-        **({"networkTopology": _wish(policy.network_topology)} if policy.network_topology else {}),
+        **({"networkTopology": written(policy.network_topology)} if policy.network_topology else {}),
     }

@@ -1,0 +1,1 @@
+"""Writes the framework's objects as manifests."""
