@@ -15,6 +15,7 @@ from typing import Any
 from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.reading.amounts import amount_of
 from gangsched.manifests.reading.times import epoch_nanoseconds
+from gangsched_framework.durations import DURATION, TIME_LEFT, TIME_LIMIT
 from gangsched_framework.errors import InputError
 
 Unknown = Callable[[object, "Shape"], None]
@@ -23,6 +24,8 @@ Unknown = Callable[[object, "Shape"], None]
 Check = Callable[[Any, Unknown], None]
 """Raises InputError, with a path relative to the value, if the value has the wrong type."""
 
+_DURATIONS = (DURATION, TIME_LIMIT, TIME_LEFT, "sla-waiting-time", "volcano.sh/sla-waiting-time")
+"""The annotations in which a number needs a unit as well as quotes."""
 _TABLES = ("kubernetes_fields.txt", "workload_fields.txt", "claim_fields.txt")
 
 
@@ -119,6 +122,8 @@ def _map_of(check: Check) -> Check:
                 continue  # in an API map, null means the zero value: "" or 0
             if check is _text and item.__class__ is str:
                 continue
+            if check is _text and key in _DURATIONS:
+                _duration(key, item)
             try:
                 check(item, unknown)
             except InputError as error:
@@ -131,6 +136,12 @@ def _text(value: object, _unknown: Unknown) -> None:
     if not isinstance(value, str):
         hint = f'"{str(value).lower()}" in quotes' if isinstance(value, bool | int | float) else ""
         raise found(describe(value), "text", hint=hint)
+
+
+def _duration(key: str, value: object) -> None:
+    if not isinstance(value, str):
+        has_only_digits = str(value).replace(".", "", 1).isdecimal()
+        raise found(describe(value), "a duration as text", key, hint=f'"{value}s"' if has_only_digits else "")
 
 
 def _boolean(value: object, _unknown: Unknown) -> None:

@@ -18,6 +18,7 @@ from attrs import evolve
 from gangsched.documents.errors import Step, found, invalid, not_one_of
 from gangsched.engine.model.group_gate import refuse_group
 from gangsched.host.server.names import means_volcano_job
+from gangsched.host.server.server_objects import is_another, uid_on_server
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched.manifests.kueue.store import READERS, is_of_kueue
@@ -26,6 +27,7 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.kinds import class_kinds, kind_names
 from gangsched.manifests.reading.lists import is_list, list_items, warn_of_partial_page
 from gangsched.manifests.reading.skipped import skip
+from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.job.pods import API_VERSION as JOB_API
 from gangsched.manifests.workloads.keys import VOLCANO_JOB_GROUP
 from gangsched.manifests.workloads.registry import WorkloadKinds
@@ -176,6 +178,14 @@ class NativeObjects:
         identity, obj = event.identity, event.obj
         assert obj is not None
         current = self._newest.get(identity)
+        if event.verb == "update" and current is not None:
+            if _replaces(current, obj):
+                # The replay may have removed the old object already, which must not keep the new one out.
+                yield evolve(event, verb="delete", obj=None, optional=True)
+                self._optional.discard(identity)
+                event, current = evolve(event, verb="add"), None
+            elif isinstance(obj, Pod | Group) and uid_on_server(current) and not uid_on_server(obj):
+                obj = evolve(obj, uid=uid_on_server(current))  # a later update may state it again
         if event.optional and current is None:
             self._optional.add(identity)
         elif event.optional and event.verb == "update" and identity not in self._optional:
@@ -227,6 +237,8 @@ class NativeObjects:
         context.where, context.label = self._complaints.place(line), ""
         if not is_list(body):
             current = self._newest.get(self._in_scope(identity_in(body))) if update else None
+            if current is not None and text_at(body, "metadata", "uid") not in ("", getattr(current, "uid", "")):
+                current = None  # another object inherits no times
             return [((), body, self._decode(time, line, body, current))]
         warn_of_partial_page(context, body)
         try:
@@ -293,6 +305,15 @@ def _is_class(kinds: WorkloadKinds, manifest: Raw) -> bool:
     """Whether workloads may refer to the object, as they do to a PriorityClass."""
     kind = manifest.get("kind")
     return kind in kind_names(kinds) and kind in class_kinds(kinds) and not is_of_kueue(manifest)
+
+
+def _replaces(current: ClusterObject, new: ClusterObject) -> bool:
+    """Whether an update brings another object of the same name, as its uid shows.
+
+    If the trace has stated no uid before, only new work counts. The end of a pod or the edit of a node stays an update.
+    """
+    is_work = isinstance(new, Group) or (isinstance(new, Pod) and not new.terminal)
+    return is_another(current, new) and (is_work or bool(uid_on_server(current)))
 
 
 def _is_set_in_kueue(manifest: Raw) -> bool:

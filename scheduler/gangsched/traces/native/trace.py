@@ -33,7 +33,7 @@ from gangsched.traces.history.waiting_groups import WaitingGroups
 from gangsched.traces.in_memory import GivenObjects
 from gangsched.traces.native.deletions import deleted_identity, spelt_identities
 from gangsched.traces.native.event_forms import EVENT_FIELDS, HEADER_FIELDS, VERBS, json_texts
-from gangsched.traces.native.event_times import event_time, in_rfc_3339
+from gangsched.traces.native.event_times import UNIX_TIME_EFFECT, event_time, in_rfc_3339, unix_time_slip
 from gangsched.traces.native.json_lines import parse_line
 from gangsched.traces.native.later_lines import LineIndex
 from gangsched.traces.native.objects import NativeObjects, identity_in
@@ -165,6 +165,8 @@ class NativeTrace:
         except InputError as problem:
             self._complaints.add(line, problem)
             return []
+        if time != self._end and (slip := unix_time_slip(self._end, time, self._header.start)):
+            self._complaints.warn(line, slip, UNIX_TIME_EFFECT)
         if self._objects.may_spare and not self._has_searched_ahead:
             self._index_line(line, verb, body)
         events = []
