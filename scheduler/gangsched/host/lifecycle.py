@@ -41,6 +41,7 @@ from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.idle_fields import idle_at_termination
 from gangsched.manifests.workloads.job.status import Ending
 from gangsched.manifests.workloads.keys import workload_key
+from gangsched.manifests.workloads.queue_names import in_queue_of_pods
 from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
@@ -227,6 +228,8 @@ class Lifecycle:
             self._end_pod(known or pod, PodEnd.DONE if has_succeeded else PodEnd.DELETED)
         elif pod.group_key is not None:
             self._raise_group_priority(pod.group_key, pod)
+            if pod.workload and QUEUE_NAME in pod.annotations:
+                self._pass_queue_to_group(pod.group_key, pod)
         if known is not None and known.uid != pod.uid:
             self._end_pod(known, PodEnd.DELETED)
             known = None
@@ -259,6 +262,8 @@ class Lifecycle:
 
     def _put_group(self, group: Group) -> None:
         pods = self._forest.pods(group.key)
+        if pods:
+            group = in_queue_of_pods(group, pods.values())
         if pods and follows_its_pods(group):
             group = evolve(group, priority=priority_with_pods(group, max(pod.priority for pod in pods.values())))
         is_new = self._forest.group(group.key) is None
@@ -276,6 +281,11 @@ class Lifecycle:
             for leaf in self._forest.leaves_below(group.key):
                 for pod in self._forest.pods(leaf).values():
                     self.clock.add(pod)
+
+    def _pass_queue_to_group(self, key: EntityKey, pod: Pod) -> None:
+        group = self._forest.group(key)
+        if group is not None and (named := in_queue_of_pods(group, [pod])) is not group:
+            self.put(named)
 
     def _raise_group_priority(self, key: EntityKey, pod: Pod) -> None:
         group = self._forest.group(key)

@@ -143,3 +143,12 @@ def test_a_dumped_group_takes_the_queue_of_its_pods_if_a_workload_owns_it(is_own
 def test_a_dump_keeps_the_queue_that_the_real_volcano_chooses():
     owner = dump.dumped(named(job(template=template(restartPolicy="Never", **VOLCANO))), active=1)
     assert queues(owner, dump.pod("p", owner=owner, **VOLCANO)) == {"default"}
+
+
+@pytest.mark.parametrize("order", ["group pod", "pod group", "group pod group"])
+def test_a_workloads_group_and_its_pods_may_arrive_one_by_one(order):
+    group, pod = dumped_gang(dump.dumped(job()))
+    engine = loaded()
+    for name in order.split():
+        engine.apply({"group": group, "pod": named(pod)}[name])
+    assert [each.annotations.get(QUEUE_NAME) for each in engine.cluster.groups.values()] == ["a"]

@@ -20,6 +20,7 @@ from gangsched.manifests import Decoder, InputError
 from gangsched.manifests.dumps.common_fields import controller_of
 from gangsched.manifests.objects.pods import UNREADABLE_GROUP
 from gangsched.manifests.reading.unchecked import text_at
+from gangsched.manifests.workloads.queue_names import in_queue_of_pods
 from gangsched.notes import Tell, as_warning
 from gangsched_framework.errors import GangschedError, GangschedWarning, PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods, queue_of
@@ -29,6 +30,7 @@ from gangsched_framework.objects import (
     CompositePodGroup,
     Condition,
     EntityKey,
+    Group,
     Pod,
     PodDisruptionBudget,
     PodGroup,
@@ -111,6 +113,8 @@ class Cache:
             obj = self._decoded(change)
             # A finished pod without a group affects nothing, so it is not kept.
             if not (isinstance(obj, Pod) and obj.terminal and obj.group_key is None):
+                if isinstance(obj, Pod) and QUEUE_NAME in obj.annotations:
+                    self._pass_queue_to_group(obj)
                 if obj is not None:
                     self._deliver(obj)
                 if isinstance(obj, PriorityClass):
@@ -153,9 +157,17 @@ class Cache:
         """Give the class's value to the groups that name it. A group may arrive before its class, on another watch."""
         for group in list(self.gangs.groups.values()):
             if follows_its_pods(group) and group.priority_class_name == named.name:
-                self.objects[key_of(group.key)] = new = evolve(group, priority=named.value)
-                self._replaced(group, new)
-                self._deliver(new)
+                self._replace_group(group, evolve(group, priority=named.value))
+
+    def _pass_queue_to_group(self, pod: Pod) -> None:
+        group = self.gangs.groups.get(pod.group_key) if pod.group_key else None
+        if group is not None and (named := in_queue_of_pods(group, [pod])) is not group:
+            self._replace_group(group, named)
+
+    def _replace_group(self, old: Group, new: Group) -> None:
+        self.objects[key_of(old.key)] = new
+        self._replaced(old, new)
+        self._deliver(new)
 
     def _show_as_bound(self, key: str, uid: str) -> None:
         """Show an assumed pod to the engine as bound, before its end is delivered.
@@ -279,6 +291,8 @@ class Cache:
             return None
         if isinstance(decoded[0], Pod):
             decoded = [_held_if_gang_is_unreadable(decoded[0], self._name)]
+        elif isinstance(group := decoded[0], PodGroup):
+            decoded = [in_queue_of_pods(group, self.gangs.members.get(group.key, {}).values())]
         self._replaced(self.objects.get(ref.key), decoded[0], _controller_uid(manifest))
         self.objects[ref.key] = decoded[0]
         if isinstance(decoded[0], PodDisruptionBudget):

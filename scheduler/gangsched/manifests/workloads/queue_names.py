@@ -35,6 +35,16 @@ def in_queue(obj: _Member, queue: str) -> _Member:
     return evolve(obj, annotations={**obj.annotations, QUEUE_NAME: queue})
 
 
+def in_queue_of_pods(group: Group, pods: Iterable[Pod]) -> Group:
+    """Return the group in the first queue that its pods name, if it is a workload's root and names none itself.
+
+    A watch or a trace delivers a workload's group and pods one by one, so no reader sees them together.
+    """
+    if not group.workload or group.parent_name:
+        return group
+    return in_queue(group, next(filter(None, (pod.annotations.get(QUEUE_NAME) for pod in pods)), ""))
+
+
 def in_owners_queue(workload: Workload, pod: Pod, queue: str) -> Pod:
     """Return the pod in the ``queue`` that its owner names, unless its template names one."""
     moved = in_queue(pod, queue)
