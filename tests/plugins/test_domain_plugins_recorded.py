@@ -175,7 +175,6 @@ def test_row(case: Json) -> None:
     _check(case)
 
 
-@pytest.mark.slow
 def test_some_random_cases() -> None:
     with gzip.open(NODE_PLUGINS / "random.jsonl.gz", "rt", encoding="utf-8") as lines:
         for line in lines:

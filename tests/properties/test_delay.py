@@ -58,7 +58,7 @@ def check(jobs):
             assert each["delay"] == pytest.approx(each["completion"] - each["duration"], abs=1e-6), each
 
 
-@pytest.mark.quick(only=[])
+@pytest.mark.quick(seeds=[5])
 @pytest.mark.parametrize("seed", seeds(20, 200))
 def test_the_delay_is_the_completion_less_the_duration(seed):
     check(story(seed).whole_jobs)

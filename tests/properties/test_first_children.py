@@ -83,7 +83,7 @@ def test_the_same_turns_as_after_a_whole_walk(seed):
         assert found == history(seed, **options)
 
 
-@pytest.mark.quick(only=[])
+@pytest.mark.quick(seeds=[0])
 @pytest.mark.parametrize("seed", seeds(4, 40))
 def test_the_engine_without_any_accelerator_agrees(seed):
     options = dict(policy="drf", retry="backoff")

@@ -7,7 +7,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched_framework.objects import QUEUE_NAME, Queue
-from gangsched_framework.testing import make_node, make_pods
+from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.budget import in_ci
 from tests.plugins.queue_sort.elastic import by_job, gang
 
@@ -56,7 +56,6 @@ def test_an_example_on_one_node(policy, size, users, expected, is_elastic):
     assert running(engine, users) == expected
 
 
-@pytest.mark.quick(only=[])
 @pytest.mark.parametrize(
     "a, b, expected",
     [((1, 10), (1, 1), [48, 144]), in_ci((2, 4), (1, 3), [48, 96]), in_ci((1, 7), (1, 4), [51, 90])],
@@ -78,3 +77,13 @@ def test_a_late_queue_does_not_starve_beside_a_sibling_that_holds_all_cpus(is_el
         engine.delete(f"pod/{task}")
         engine.run()
     assert running(engine, RESCALING) == [5, 10, 5]
+
+
+@pytest.mark.parametrize(("larger", "smaller"), ["ab", "ba"])
+def test_drf_tells_shares_apart_that_differ_by_one_gpu_in_a_million(larger, smaller):
+    engine = cluster("drf", gpu=10**6)
+    for job, gpus in ((larger, 500_000), (smaller, 499_999)):
+        engine.apply(make_pod_group(job).min_count(1).obj())
+        engine.apply(make_pod(f"{job}-0").requests(gpu=gpus).in_group(job).node("n0").obj())
+        engine.apply(make_pod(f"{job}-1").requests(gpu=1).in_group(job).obj())
+    assert running(engine, [smaller, larger]) == [1, 0]  # the last GPU

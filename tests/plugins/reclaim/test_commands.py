@@ -9,7 +9,6 @@ EXAMPLE = ROOT / "examples" / "reclaim.yaml"
 RECLAIM = ("--policy", "proportion", "--plugin", "Reclaim")
 
 
-@pytest.mark.slow
 def test_the_manuals_example(monkeypatch):
     monkeypatch.chdir(ROOT)
     (step,) = follow("docs/reference/policies.md#reclaim")

@@ -1,5 +1,7 @@
 """Which engines skip the retries that cannot succeed, and which say how to."""
 
+import ast
+import inspect
 import warnings
 from datetime import timedelta
 from unittest.mock import Mock
@@ -11,6 +13,7 @@ from gangsched.controllers import Controller
 from gangsched.engine.inspection import Inspector
 from gangsched.host.time import vain_retries
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from tests.scheduler.manifests.test_workloads import job, template
 
 LATER = timedelta(seconds=200)
 
@@ -75,7 +78,37 @@ def test_an_option_that_may_see_a_retry_keeps_them_all(options):
     assert not skips(backlog(**options))
 
 
-@pytest.mark.parametrize("name", ["on_report", "on_skipped", "bind_call", "evict"])
+WATCHING_CALLBACKS = ["on_report", "on_skipped", "bind_call", "evict"]
+BLIND_CALLBACKS = {
+    "on_warning": "a retry that repeats a failure gives no new warning",
+    "on_victim": "only the engine's own controllers set it",
+    "on_carried_out": "only the engine's own controllers set it",
+}
+
+
+def callbacks_of(cls):
+    """The public attributes and constructor arguments that are named or typed as a callback."""
+    declared = [(each.name, str(each.annotation)) for each in inspect.signature(cls).parameters.values()]
+    for node in ast.walk(ast.parse(inspect.getsource(cls))):
+        match node:
+            case ast.AnnAssign(target=ast.Attribute(attr=name), annotation=annotation):
+                declared.append((name, ast.unparse(annotation)))
+            case ast.Attribute(attr=name, value=ast.Name(id="self"), ctx=ast.Store()):
+                declared.append((name, ""))
+            case ast.FunctionDef(name=name, args=arguments, decorator_list=[ast.Attribute(attr="setter"), *_]):
+                declared.append((name, ast.unparse(arguments)))
+    public = ((name, kind) for name, kind in declared if not name.startswith("_"))
+    return {name for name, kind in public if name.startswith(("on_", "before_", "after_")) or "Call" in kind}
+
+
+def test_each_callback_counts_as_watching_or_is_known_to_be_blind():
+    """Add a new callback to ``is_watched`` and to ``WATCHING_CALLBACKS``, or say above why it sees no retry."""
+    engine = Engine()
+    found = {name for part in (engine, engine.host, engine.core) for name in callbacks_of(type(part))}
+    assert found == {*WATCHING_CALLBACKS, *BLIND_CALLBACKS}
+
+
+@pytest.mark.parametrize("name", WATCHING_CALLBACKS)
 def test_so_does_a_callback(name):
     engine = backlog()
     if name.startswith("on_"):
@@ -102,6 +135,22 @@ def test_an_unwatched_run_with_idle_does_not_retry_a_tree_without_space():
     watched = engine.fork()
     watched.on_report.append(lambda _: None)
     assert len(engine.run()) <= len(watched.run()) - 4
+
+
+def test_a_tree_that_loses_a_jobs_pods_keeps_the_messages_of_its_last_retry():
+    engine = Engine(finish_by_duration=True)
+    engine.apply(make_node("n").capacity(cpu=4, pods=110).obj())
+    engine.apply(make_pod("first").requests(cpu=3).annotation("gangsched.dev/duration", "60s").obj())
+    engine.run_ready()
+    engine.apply(make_composite_pod_group("tree").min_group_count(2).obj())
+    engine.apply(make_pod_group(name).min_count(size).parent("tree").obj() for name, size in (("a", 1), ("b", 5)))
+    engine.apply(make_pod("a").requests(cpu=2).in_group("a").obj())
+    in_b = template(restartPolicy="Never", schedulingGroup={"podGroupName": "b"})
+    engine.apply(job(template=in_b, parallelism=5, activeDeadlineSeconds=150))
+    watched = engine.fork()
+    watched.on_report.append(lambda _: None)
+    engine.run_until(LATER), watched.run_until(LATER)
+    assert engine.cluster.pods["default/a"].status == watched.cluster.pods["default/a"].status
 
 
 @pytest.fixture
