@@ -18,6 +18,7 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Plugin
 from gangsched_framework.preemption.base import complete_preemption
 from gangsched_framework.profile import POINTS
+from gangsched_framework.runtime.constructors import as_keywords, means_args_and_handle, without_type_meta
 from gangsched_framework.runtime.guards import CONTRACT, Guard
 
 ENTRY_POINT_GROUP = "gangsched.plugins"
@@ -106,8 +107,9 @@ class Registry:
         """The workload kinds, as classes or instances: the installed ones, then those that a user passes."""
         self.controller_plugins: list[Any] = []
         """The controllers that a user passes, as classes or instances."""
-        self.installed_controllers: dict[str, str] = {}
-        """``module:Class`` by the name of the entry point. Such a controller runs only if a user passes that name."""
+        self.installed: dict[str, str] = {}
+        """``module:Class`` by the name of the entry point. A user may pass that name in place of the class."""
+        self._installed_names: dict[type[Any], str] = {}
         for name, cls in (plugins or {}).items():
             self._add(name, cls)
 
@@ -138,9 +140,9 @@ class Registry:
 
         It may leave out ``name`` (the class name is used) and the constructor. Raises like ``register``.
         """
-        name = getattr(cls, "name", None)
-        name = name if isinstance(name, str) and name else cls.__name__
-        if self._classes.get(name) is not cls:
+        name = self._installed_names.get(cls) or _name_of(cls)
+        is_registered = cls in self._installed_names or self._classes.get(name) is cls
+        if not is_registered or self.supplied.get(name, cls) is not cls:
             if name in self.supplied or (name in self._classes and name not in self._guests | self._replaceable):
                 raise ConfigurationError(
                     f'plugin name "{name}" is taken by another plugin: set another name in class {cls.__name__}'
@@ -177,12 +179,19 @@ class Registry:
                 raise ConfigurationError(
                     f'plugin "{point.name}" cannot be loaded from {point.value}: {reason}'
                 ) from None
+            self.installed[point.name] = f"{point.module}:{point.attr}"
             if is_plugin_of(KindPlugin, cls):
                 self.kind_plugins.append(cls)
-            elif is_plugin_of(ControllerPlugin, cls):
-                self.installed_controllers[point.name] = f"{point.module}:{point.attr}"
-            else:
-                self.register(point.name, cls)
+            elif not is_plugin_of(ControllerPlugin, cls):  # a controller runs only if a user passes it
+                self._install(point.name, cls)
+
+    def _install(self, name: str, cls: Any) -> None:
+        """Register an entry point's class, completed as in ``supply``. ``register`` refuses a wrong name or object."""
+        if isinstance(cls, type):
+            self._installed_names[cls] = name
+            own_name = getattr(cls, "name", name if cls.__name__ == name else None)
+            cls = _completed(cls, own_name, is_installed=True)
+        self.register(name, cls)
 
     def __contains__(self, name: str) -> bool:
         return name in self._classes
@@ -271,7 +280,7 @@ def class_of_instance(instance: object) -> type[Any]:
     """A plugin class whose methods and declarations are those of ``instance``. Every profile calls that one object."""
 
     def construct(_self: Any, args: Mapping[str, Any], _handle: Handle) -> None:
-        if args:
+        if without_type_meta(args):
             raise ConfigurationError(
                 "the plugin was passed as an instance, and an instance takes no args; "
                 "remove them from pluginConfig, or pass its class"
@@ -282,19 +291,23 @@ def class_of_instance(instance: object) -> type[Any]:
     return type(cls.__name__, (), {**body, "__init__": construct, "__module__": cls.__module__, INSTANCE: (instance,)})
 
 
-def _completed(cls: Any, name: str) -> type[Any]:
+def _name_of(cls: type[Any]) -> str:
+    name = getattr(cls, "name", None)
+    return name if isinstance(name, str) and name else cls.__name__
+
+
+def _completed(cls: Any, name: object, *, is_installed: bool = False) -> type[Any]:
     """The class, or a subclass that adds the name and the ``(args, handle)`` constructor it lacks."""
     body: dict[str, Any] = {} if getattr(cls, "name", None) == name else {"name": name}
     takes = _positional(cls, bound=True)
     # Parameters that all have defaults, like the fields of a dataclass, are the plugin's own settings.
     if takes is not None and 0 in takes and (2 not in takes or "handle" not in inspect.signature(cls).parameters):
 
-        def construct(self: Any, args: Mapping[str, Any], _handle: Handle) -> None:
-            if args and not inspect.signature(cls).parameters:
-                raise ConfigurationError(
-                    "the plugin is given args, so it needs a constructor that takes (args, handle)"
-                )
-            cls.__init__(self, **args)
+        def construct(self: Any, args: Mapping[str, Any], handle: Handle) -> None:
+            if 2 in takes and means_args_and_handle(cls, args, is_installed=is_installed):
+                cls.__init__(self, args, handle)
+            else:
+                cls.__init__(self, **as_keywords(cls, args))
 
         body["__init__"] = construct
     return type(cls.__name__, (cls,), {**body, "__module__": cls.__module__}) if body else cls

@@ -80,8 +80,8 @@ def config_option(command: Command) -> Command:
 def plugin_option(command: Command) -> Command:
     """``--plugin FILE.py:CLASS``, any number of times, as a tuple for ``Engine(plugins=…)``."""
     text = (
-        "Load your own plugin, or name a built-in one such as Reclaim or Capacity, and enable it at every extension "
-        "point that it implements. May be repeated."
+        "Load your own plugin, or name an installed one or a built-in one such as Reclaim, and enable it at every "
+        "extension point that it implements. May be repeated."
     )
     return click.option("--plugin", "plugins", multiple=True, metavar="FILE.py:CLASS", help=text)(command)
 

@@ -8,8 +8,10 @@ import os
 import sys
 import traceback
 from collections.abc import Iterable
+from contextlib import suppress
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import module_from_spec
+from operator import attrgetter
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -31,8 +33,9 @@ from gangsched_plugins.default_registry import default_registry
 PluginSource = object
 """A plugin class or instance, ``path/to/file.py:Class``, ``package.module:Class``, or a name.
 
-A name is that of an in-tree plugin or of an installed controller.
+A name is that of an in-tree plugin or of an entry point.
 """
+_FORMS = "file.py:Class or package.module:Class"
 
 
 def plugin_registry(plugins: Iterable[PluginSource] = ()) -> Registry:
@@ -78,19 +81,26 @@ def _checked(source: object) -> PluginSource:
                 f"plugins: a {type(source).__name__} is not a plugin; pass a class, an instance or 'file.py:Class'"
             )
         return source
-    if isinstance(source, str) and source.isidentifier() and source in (registry := default_registry()):
-        cls = registry.class_of(source)
-        return f"{cls.__module__}:{cls.__name__}"
-    if (
-        isinstance(source, str)
-        and ":" not in source
-        and source in (installed := plugin_registry().installed_controllers)
-    ):
-        return installed[source]
+    if isinstance(source, str) and ":" not in source:
+        return _source_of_name(source)
     where, _, name = str(source).rpartition(":")
-    if not where or not name.isidentifier():
-        raise ConfigurationError(f"plugin: found {str(source)!r}, but expected file.py:Class or package.module:Class")
+    if not where or not all(part.isidentifier() for part in name.split(".")):
+        raise ConfigurationError(f"plugin: found {str(source)!r}, but expected {_FORMS}")
     return f"{os.path.abspath(os.path.expanduser(where))}:{name}" if where.endswith(".py") else str(source)
+
+
+def _source_of_name(name: str) -> str:
+    """Return ``module:Class`` for the name of an installed or in-tree plugin. Raises ConfigurationError."""
+    registry = plugin_registry()
+    if name in registry.installed:
+        return registry.installed[name]
+    if name not in registry:
+        hint = did_you_mean(name, (*registry.installed, *registry))
+        raise ConfigurationError(
+            f"plugin: found {name!r}, but expected {_FORMS}, or the name of a built-in or installed plugin{hint}"
+        )
+    cls = registry.class_of(name)
+    return f"{cls.__module__}:{cls.__name__}"
 
 
 def _load_class(source: str) -> type[Any]:
@@ -104,12 +114,13 @@ def _load_class(source: str) -> type[Any]:
         place = f"{where}:{lines[-1]}" if lines else where
         text = f'{place}: plugin "{name}" cannot be loaded: {type(failure).__name__}: {failure}'
         raise ConfigurationError(on_one_line(text)) from failure
+    with suppress(AttributeError):
+        if isinstance(cls := attrgetter(name)(module), type):  # an entry point may name a nested class
+            return cls
     classes = {key: value for key, value in vars(module).items() if isinstance(value, type)}
-    if name not in classes:
-        own = ", ".join(key for key, cls in classes.items() if cls.__module__ == module.__name__)
-        hint = did_you_mean(name, classes) or f"; it defines {own or 'none'}"
-        raise ConfigurationError(f'{where}: there is no class "{name}"{hint}')
-    return classes[name]
+    own = ", ".join(key for key, each in classes.items() if each.__module__ == module.__name__)
+    hint = did_you_mean(name, classes) or f"; it defines {own or 'none'}"
+    raise ConfigurationError(f'{where}: there is no class "{name}"{hint}')
 
 
 def _run_file(path: Path) -> ModuleType:

@@ -85,7 +85,7 @@ def test_config_view_shows_the_argument_of_a_preset():
         (7, "expected PLUGIN.NAME=VALUE"),
         ("Reapr.limit=3", 'no plugin named "Reapr" is enabled; did you mean "Reaper"'),
         ("EasyBackfill.shortestFirst=true", "enable it with --plugin, --policy or a configuration"),
-        ("Reaper.limt=3", "unexpected keyword argument 'limt'"),
+        ("Reaper.limt=3", 'no argument "limt"; did you mean "limit"'),
         ("Reaper.limit=1,2", "only the compare and sweep commands take"),
         ("Reaper.limit=[1,", "is not valid JSON"),
         ({"Reaper.limit": object()}, "give a JSON value"),

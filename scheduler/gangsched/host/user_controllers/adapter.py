@@ -24,6 +24,7 @@ from gangsched_framework.errors import ConfigurationError, GangschedError, Plugi
 from gangsched_framework.nested import leaves
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 from gangsched_framework.registry import INSTANCE
+from gangsched_framework.runtime.constructors import as_keywords, without_type_meta
 from gangsched_framework.runtime.guards import CONTRACT
 from gangsched_framework.runtime.plugin_state import export_plugin, restore_plugins
 from gangsched_framework.saved_state import State
@@ -276,13 +277,15 @@ def _built_as_plugin(core: Scheduler, name: str) -> object | None:
 
 
 def _built(plugin: Any, name: str, args: Mapping[str, Any]) -> Controller:
-    if args and not isinstance(plugin, type):
+    if without_type_meta(args) and not isinstance(plugin, type):
         raise ConfigurationError(
             f'controller "{name}": an instance takes no arguments from the configuration, because it is already '
             "constructed; pass its class instead, so that gangsched can construct it with the arguments"
         )
     try:
-        own: Controller = plugin(**args) if isinstance(plugin, type) else plugin
+        own: Controller = plugin(**as_keywords(plugin, args)) if isinstance(plugin, type) else plugin
+    except ConfigurationError as refusal:
+        raise ConfigurationError(on_one_line(f'controller "{name}": {refusal}')) from refusal
     except Exception as failure:
         text = f'controller "{name}": its constructor raised {type(failure).__name__}: {failure}'
         raise ConfigurationError(on_one_line(text)) from failure
