@@ -21,6 +21,7 @@ from gangsched.bench.outcome import Outcome, Trial
 from gangsched.bench.phases import PhasedTrial, trial_of_workload
 from gangsched.bench.plugin_times import PluginTimer
 from gangsched.bench.round_plugins import plugins_by_round
+from gangsched.bench.summary import TimedRound, summary_cells
 from gangsched.bench.tiers import document_of
 from gangsched.bench.workload import Workload
 from gangsched.config.plugin_loading import plugin_sources
@@ -46,12 +47,14 @@ def benchmark_engine(
     warmup: bool = False,
     start: Engine | None = None,
     _on_warnings: Callable[[list[str]], object] | None = None,
+    _on_summary: Callable[[list[str]], object] | None = None,
     **options: Any,
 ) -> Outcome:
     """Time the pending pods of ``sources``, or of a built-in ``case``, on ``Engine(**options)``.
 
     With ``start``, each round begins on a fork of that engine, and ``sources`` may be one function that drives it.
     ``_on_warnings`` receives the warnings of the last timed round's engine, which the test itself cannot reach.
+    ``_on_summary`` receives the figures for pytest's summary, if there are any.
     """
     _refuse_names_of_cases(sources)
     limit = _in_seconds(limit)
@@ -83,8 +86,12 @@ def benchmark_engine(
             return DrivenTrial(engine, drive, timer)
         return AppliedTrial(engine, given, timer, is_fork=start is not None)
 
+    def summarize(timed: Sequence[TimedRound]) -> None:
+        if engine is not None and _on_summary is not None:
+            _on_summary(summary_cells(timed, _waiting_pods(engine), benchmark.extra_info))
+
     try:
-        outcome = benchmark_trials(benchmark, new_trial, rounds, limit, warmup_rounds)
+        outcome = benchmark_trials(benchmark, new_trial, rounds, limit, warmup_rounds, summarize)
     finally:  # a warning may say why there was nothing to measure
         if engine is not None and _on_warnings is not None:
             with suppress(GangschedError):  # an engine that has failed must not hide the first error
@@ -92,6 +99,12 @@ def benchmark_engine(
     if by_plugin:
         _store_times_by_plugin(benchmark, new_trial, limit)
     return outcome
+
+
+def _waiting_pods(engine: Engine) -> int:
+    """Count the pods without a node, including those that Kueue or a controller holds back."""
+    unbound = {key for key, pod in engine.core.world.pods.items() if not pod.node_name}
+    return len(unbound | engine.api_server.admission.held.keys())
 
 
 def _in_seconds(limit: float | str | timedelta) -> float:
@@ -141,9 +154,17 @@ def _store_times_by_plugin(benchmark: Any, new_trial: Callable[..., Trial], limi
 
 
 def benchmark_trials(
-    benchmark: Any, new_trial: Callable[[], Trial], rounds: int, limit: float, warmup_rounds: int = 0
+    benchmark: Any,
+    new_trial: Callable[[], Trial],
+    rounds: int,
+    limit: float,
+    warmup_rounds: int = 0,
+    on_timed: Callable[[Sequence[TimedRound]], None] | None = None,
 ) -> Outcome:
-    """Put the figures of the timed rounds into ``benchmark.extra_info``, and return the last one's outcome."""
+    """Put the figures of the timed rounds into ``benchmark.extra_info``, and return the last one's outcome.
+
+    ``on_timed`` receives those rounds, unless timing is disabled or one of them has tried no pod.
+    """
     outcomes: list[Outcome] = []
     with ExitStack() as collector:
 
@@ -158,6 +179,7 @@ def benchmark_trials(
 
         benchmark.pedantic(run, setup=setup, rounds=rounds, warmup_rounds=warmup_rounds)
     outcomes = outcomes[warmup_rounds:][:rounds]  # --benchmark-cprofile adds an untimed round at the end
+    times = [] if benchmark.stats is None else list(benchmark.stats.stats.data)
     if not all(outcome.complete for outcome in outcomes):
         _count_stopped_rounds_in_full(benchmark, outcomes, limit)
     benchmark.extra_info.update(
@@ -171,6 +193,8 @@ def benchmark_trials(
             groups_per_second=_median_rate([outcome.groups_per_second for outcome in outcomes]),
             **_cycle_percentiles(outcomes),
         )
+        if times and on_timed is not None:
+            on_timed(list(zip(outcomes, times, strict=True)))
     else:
         warnings.warn(
             "The engine tried no pod during the round, so its time includes no scheduling cycle, and there are no "

@@ -53,6 +53,7 @@ class Outcome:
     groups_per_second: float = 0.0
     cycle_seconds: Sequence[float] = field(default=(), repr=False)
     evicted: Mapping[str, str] = field(factory=dict)
+    _unfinished: int = field(default=0, repr=False, alias="_unfinished")  # those ``pods`` that had only preempted
 
 
 class Trial(Protocol):

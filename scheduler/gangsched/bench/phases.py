@@ -141,6 +141,7 @@ class PhasedTrial:
             groups_per_second=len(groups) / watch.wall,
             cycle_seconds=cycle_seconds,
             evicted=self.engine.evicted,
+            _unfinished=pods - finished,
         )
 
     def _without_attempts(self) -> Outcome:

@@ -16,6 +16,7 @@ from gangsched.config import SchedulerConfig
 from gangsched.engine.model.settings import Settings
 from gangsched.host.user_controllers.adapter import UserController
 from gangsched_framework.columns import Columns, DomainFilter
+from gangsched_framework.events import ClusterEventWithHint
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Plugin
 from gangsched_framework.profile import POINTS
@@ -168,9 +169,15 @@ def _timed_methods(plugin: Any, timer: PluginTimer) -> dict[str, Callable[..., A
         if (plain_for_nodes := getattr(method, "for_nodes", None)) is not None:
             for_nodes = timer.timed(plugin.name, point, plain_for_nodes, calls=len)
             vars(methods[name]).update(for_nodes=for_nodes, __self__=plugin)
+    if callable(events := getattr(plugin, "events_to_register", None)):
+        methods["events_to_register"] = lambda: tuple(_timed_hint(each, plugin.name, timer) for each in events())
     if (columns := methods.get("columns")) is not None:
         methods["columns"] = lambda pod, table: _timed_columns(columns(pod, table), plugin.name, timer)
     return methods
+
+
+def _timed_hint(event: ClusterEventWithHint, plugin: str, timer: PluginTimer) -> ClusterEventWithHint:
+    return event if event.hint is None else evolve(event, hint=timer.timed(plugin, "QueueingHint", event.hint))
 
 
 def _timed_columns(columns: Columns | None, plugin: str, timer: PluginTimer) -> Columns | None:

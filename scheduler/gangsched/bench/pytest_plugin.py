@@ -20,7 +20,8 @@ _Rows = dict[str, list[dict[str, Any]]]
 _PACKAGES = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")
 _MEASURED = pytest.StashKey[_Rows]()
 _SAVED = pytest.StashKey[_Rows]()
-_CYCLES = pytest.StashKey[dict[str, str]]()
+_CYCLES = pytest.StashKey[dict[str, dict[str, list[str]]]]()
+"""The figures of each test, by the name of its timer and then by its node ID."""
 _WARNINGS = pytest.StashKey[dict[str, list[str]]]()
 """The warnings of each test's engine, by the test's node ID."""
 _HAS_HIDDEN_TABLES = pytest.StashKey[bool]()
@@ -71,19 +72,26 @@ def gangsched_benchmark(request: pytest.FixtureRequest) -> Iterator[Callable[...
         raise pytest.UsageError("gangsched_benchmark needs pytest-benchmark: pip install pytest-benchmark") from None
     rounds, warmup = int(_option(request, "min_rounds")), bool(_option(request, "warmup"))
     warnings = request.config.stash.setdefault(_WARNINGS, {}).setdefault(benchmark.fullname, [])
-    yield partial(benchmark_engine, benchmark, rounds=rounds, warmup=warmup, _on_warnings=warnings.extend)
+    cells: list[str] = []
+    yield partial(
+        benchmark_engine,
+        benchmark,
+        rounds=rounds,
+        warmup=warmup,
+        _on_warnings=warnings.extend,
+        _on_summary=cells.extend,
+    )
     if rows := _rows_in(benchmark.extra_info):
         request.config.stash.setdefault(_MEASURED, {})[benchmark.fullname] = rows
-    if benchmark.stats is not None and "cycle_us_p50" in benchmark.extra_info:
-        request.config.stash.setdefault(_CYCLES, {})[benchmark.fullname] = _cycle_line(benchmark.extra_info)
+    if cells:
+        request.config.stash.setdefault(_CYCLES, {}).setdefault(_timer_name(request), {})[benchmark.fullname] = cells
 
 
-def _cycle_line(extra_info: dict[str, Any]) -> str:
-    """Return the rates of a benchmark and the times of its cycles. Pods without groups have no rate of groups."""
-    rates = {"pods": 1e6 / extra_info["us_per_pod"], "groups": extra_info["groups_per_second"]}
-    shown = (f"{rate:{',.0f' if rate >= 10 else '.2g'}} {unit}/s" for unit, rate in rates.items() if rate)
-    times = (f"p{rank} {extra_info[f'cycle_us_p{rank}']:,.0f}" for rank in (50, 90, 99))
-    return f"{', '.join(shown)}; a cycle in us: {', '.join(times)}"
+def _timer_name(request: pytest.FixtureRequest) -> str:
+    """Return a name such as ``process_time (CPU time)``. The flag gives the timer as text, the marker as a function."""
+    timer = _option(request, "timer")
+    name: str = getattr(timer, "__name__", str(timer)).rpartition(".")[2]
+    return name + {"perf_counter": " (wall time)", "process_time": " (CPU time)"}.get(name, "")
 
 
 def _option(request: pytest.FixtureRequest, name: str) -> Any:
@@ -132,10 +140,11 @@ def pytest_testnodedown(node: Any) -> None:
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
     """Print the engines' warnings, the times of the cycles, and the times by plugin beside the compared run's."""
     _print_warnings(terminalreporter, config.stash.get(_WARNINGS, {}))
-    if cycles := config.stash.get(_CYCLES, {}):
+    for timer, cells_by_test in config.stash.get(_CYCLES, {}).items():
+        from gangsched.bench.summary import summary_text
+
         terminalreporter.write_sep("-", "scheduling cycles")
-        for test, line in cycles.items():
-            terminalreporter.write_line(f"{test}\n  {line}")
+        terminalreporter.write_line(summary_text(timer, cells_by_test))
     for test, rows in config.stash.get(_MEASURED, {}).items():
         from gangsched.bench.plugin_table import plugin_table
 

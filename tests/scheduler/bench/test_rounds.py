@@ -136,7 +136,7 @@ def test_groups_of_one_pod_have_the_rate_of_their_pods():
 
 @pytest.mark.parametrize("limit", [90, "1.5min", timedelta(seconds=90)])
 def test_the_limit_takes_every_form_of_a_duration(monkeypatch, limit):
-    monkeypatch.setattr("gangsched.bench.fixture.benchmark_trials", lambda _, __, ___, seconds, ____: seconds)
+    monkeypatch.setattr("gangsched.bench.fixture.benchmark_trials", lambda _, __, ___, seconds, *____: seconds)
     assert benchmark_engine(Benchmark(), NODE, limit=limit) == 90
 
 
@@ -151,7 +151,7 @@ def test_the_percentiles_cover_the_cycles_of_all_timed_rounds():
 @pytest.mark.parametrize(
     "flag, says",
     [
-        ("--benchmark-only", "groups/s; a cycle in us: p50"),
+        ("--benchmark-only", "groups/s   0 pods wait"),
         ("--benchmark-skip", "1 skipped"),
         ("-pno:benchmark", "pip install pytest-benchmark"),
     ],
