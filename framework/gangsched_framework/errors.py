@@ -40,8 +40,26 @@ class ConfigurationError(GangschedError):
 
 class PluginError(GangschedError):
     """Raised when a plugin raises an exception (see ``__cause__``), or returns a value that its extension point does
-    not allow.
+    not allow. The message ends with the job and the virtual time, if they are known.
     """
+
+    _subject = ""  # the pod or job that the plugin was asked about
+    _group = ""  # that pod's group
+    _cycle = ""  # the pod or root group whose cycle ran
+    _time = ""
+
+    def __str__(self) -> str:
+        parts = []
+        if self._subject and self._subject != self._cycle:
+            parts.append(f"for {self._subject}")
+        if self._cycle:
+            parts.append(f"in the cycle of {self._cycle}")
+        elif self._group:
+            parts.append(f"of {self._group}")
+        if self._time:
+            parts.append(f"at {self._time}")
+        text = super().__str__()
+        return f"{text} ({on_one_line(' '.join(parts))})" if parts else text
 
 
 class InputError(GangschedError):

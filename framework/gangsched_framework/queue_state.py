@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from attrs import frozen
 
+from gangsched_framework.durations import SECOND, go_duration
+from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import EntityKey
+from gangsched_framework.reprs import counted
+from gangsched_framework.text import listed
 
 
 @frozen
@@ -20,8 +24,10 @@ class EntityState:
         reason: That plugin's message.
         rejected_by: The plugins that rejected each pod, by ``namespace/name``. They are sorted, and those that returned
             Pending come last, as ``pending:NAME``.
-        expires: When its backoff ends.
-        heap: In backoffQ, ``error`` after an Error and ``entity`` otherwise.
+        expires: In backoffQ, the end of its backoff, which SchedulerPopFromBackoffQ rounds down to a whole second.
+            It moves to activeQ at the next whole second after that time.
+        heap: In backoffQ, ``entity`` for a lone pod that a plugin rejected, which may be popped early. It is ``error``
+            for a lone pod after an Error and, as upstream, for every gang or tree, even one that met no error.
     """
 
     key: EntityKey
@@ -56,3 +62,34 @@ class QueueState:
     incomplete: Mapping[EntityKey, tuple[str, ...]] = {}
     pending: Mapping[EntityKey, tuple[str, ...]] = {}
     in_flight: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        lines: list[str] = []
+        for part, entities in (("active", self.active), ("backoff", self.backoff), ("parked", self.parked)):
+            lines.append(f"{part}: {counted(len(entities), 'job')}")
+            lines += (line for entity in entities for line in _lines_of(entity))
+        waits = {
+            "incomplete, because a group is missing": self.incomplete,
+            "pending until the cycle ends": self.pending,
+        }
+        for heading, pods_by_group in waits.items():
+            if pods_by_group:
+                lines += [f"{heading}:", *(f"  {group}: {listed(pods)}" for group, pods in pods_by_group.items())]
+        if self.in_flight:
+            lines.append(f"in flight: {listed(self.in_flight)}")
+        return "\n".join(map(on_one_line, lines))
+
+
+def _lines_of(entity: EntityState) -> Iterator[str]:
+    """Yield a line about a waiting job, and one that says why it waits, if that is known."""
+    facts = [counted(sum(map(len, entity.members.values())), "pod")] if entity.members else []
+    facts.append(counted(entity.attempts, "attempt"))
+    if entity.expires is not None:
+        facts.append(f"until {go_duration((entity.expires // SECOND + 1) * SECOND)}")
+    yield f"  {entity.key}: {', '.join(facts)}"
+    if entity.gated_by:
+        yield f"    gated by {entity.gated_by}: {entity.reason}".removesuffix(": ")
+    elif entity.reason:
+        yield f"    passed over: {entity.reason}"
+    elif entity.attempts and entity.rejected_by:  # before the first attempt, those are gates that it has passed since
+        yield f"    rejected by {', '.join(sorted({name for each in entity.rejected_by.values() for name in each}))}"

@@ -6,6 +6,8 @@ The rule is upstream's. Every member of a tree is checked at every move, and one
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.runtime.run_queueing import questions_of, run_pre_enqueue
@@ -27,6 +29,8 @@ class PreEnqueue:
     def __init__(self, frameworks: Frameworks, forest: Forest) -> None:
         self._forest = forest
         self._plugins = {name: questions_of(framework.pre_enqueue_plugins) for name, framework in frameworks.items()}
+        self.on_gated: Callable[[EntityKey, Status], None] | None = None
+        """Called when a plugin begins to hold an entity, and not again while the same plugin holds it."""
 
     def add_profile(self, name: str, framework: QueueFramework) -> None:
         self._plugins[name] = questions_of(framework.pre_enqueue_plugins)
@@ -38,6 +42,8 @@ class PreEnqueue:
         if rejection is None:
             entity.gating_plugin = ""
             return True
+        if self.on_gated is not None and rejection.plugin != entity.gating_plugin:
+            self.on_gated(entity.key, rejection)
         entity.gating_plugin = rejection.plugin
         entity.was_flushed = False
         return False

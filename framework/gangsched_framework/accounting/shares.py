@@ -9,6 +9,9 @@ from collections.abc import Mapping
 
 from attrs import field, frozen
 
+from gangsched_framework.errors import on_one_line
+from gangsched_framework.text import columns
+
 Natural = Mapping[str, float]
 """Amounts by resource in natural units; zero amounts are left out."""
 
@@ -107,3 +110,10 @@ class SharesView:
     jobs: tuple[JobShare, ...]
     rounds: tuple[ShareRound, ...] = ()
     tree: TreeShare | None = None
+
+    def __str__(self) -> str:
+        from gangsched_framework.accounting import shares_table  # it imports this module
+
+        table = columns(shares_table.queue_table(self), shares_table.NUMBER_COLUMNS)
+        refusals = (on_one_line(queue.refusal) for queue in self.queues if queue.refusal)
+        return "\n\n".join((on_one_line(shares_table.policy_line(self)), table, *refusals))

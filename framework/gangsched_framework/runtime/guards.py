@@ -24,6 +24,7 @@ import numpy as np
 from attrs import evolve, field, fields, frozen
 
 from gangsched_framework.columns import Columns, DomainFilter, DomainScore, FilterColumn, ResourceFit, ScoreColumn
+from gangsched_framework.entity_key import EntityKey, key_of_pod
 from gangsched_framework.errors import ConfigurationError, InvariantError, PluginError, on_one_line
 from gangsched_framework.events import ClusterEvent, ClusterEventWithHint, Hint
 from gangsched_framework.interface import PodGroupPostFilterResult, PostFilterResult, PreHint
@@ -334,7 +335,7 @@ class Guard:
             try:
                 found = contract.convert(contained(call, given))
             except BaseException:
-                with self.blaming(method):
+                with self.blaming(method, arguments=arguments):
                     raise
             # Check the whole list of scores in one pass in C. Two Python calls per node would cost more than the
             # plugin.
@@ -343,11 +344,13 @@ class Guard:
                 arguments[-1][:] = map(plain_scalar, arguments[-1])
             if not contract.fits(found):
                 wrong = _wrong_part(found) or f"{_kind(found)}, but expected {contract.allowed}"
-                raise self.broken(f"{method} returned {wrong}")
+                raise self.broken(f"{method} returned {wrong}", arguments)
             if suspect and not (len(arguments[-1]) == count and all(map(_is_int, arguments[-1]))):
                 left = ", ".join(dict.fromkeys(_kind(each) for each in arguments[-1]))
                 held = f"{len(arguments[-1])} scores ({left})"
-                raise self.broken(f"{method} left {held}; it must leave one int for each score, {count} in all")
+                raise self.broken(
+                    f"{method} left {held}; it must leave one int for each score, {count} in all", arguments
+                )
             return found if repair is None else repair(found, *arguments[len(arguments) - contract.parameters :])
 
         return guard
@@ -361,11 +364,11 @@ class Guard:
             try:
                 found = effects.call(call, (plugin, state, pod, node))
             except BaseException:
-                with self.blaming(method):
+                with self.blaming(method, arguments=[pod]):
                     raise
             if type(found) is usual or contract.fits(found) or contract.fits(found := contract.convert(found)):
                 return found
-            raise self.broken(f"{method} returned {_kind(found)}, but expected {contract.allowed}")
+            raise self.broken(f"{method} returned {_kind(found)}, but expected {contract.allowed}", [pod])
 
         def ask_all(plugin: object, state: object, pod: object, nodes: Iterable[object]) -> list[Any]:
             return [call(plugin, state, pod, node) for node in nodes]
@@ -377,7 +380,7 @@ class Guard:
                 if effects.has_undone:  # what one call leaves behind must not affect the next
                     answers = [effects.call(call, (plugin, state, pod, node)) for node in nodes]
             except BaseException:
-                with self.blaming(method):
+                with self.blaming(method, arguments=[pod]):
                     raise
             last, said = None, None
             for at, found in enumerate(answers):
@@ -387,7 +390,7 @@ class Guard:
                 if says is None or says != said:  # equal refusals in a row are checked once and share one Status
                     last, said = contract.convert(found), says
                     if not contract.fits(last):
-                        raise self.broken(f"{method} returned {_kind(last)}, but expected {contract.allowed}")
+                        raise self.broken(f"{method} returned {_kind(last)}, but expected {contract.allowed}", [pod])
                 answers[at] = last
             return answers
 
@@ -404,10 +407,10 @@ class Guard:
         return _OfColumns(self, part) if callable(part) else part
 
     @contextmanager
-    def blaming(self, where: str, *passed: type[Exception]) -> Iterator[None]:
+    def blaming(self, where: str, *passed: type[Exception], arguments: Sequence[object] = ()) -> Iterator[None]:
         """Turn an exception from the plugin into a PluginError that says where it was raised, and chain the two.
 
-        Exceptions of the types in ``passed`` go through unchanged.
+        Exceptions of the types in ``passed`` go through unchanged. ``arguments`` are those of the plugin's call.
         """
         try:
             yield
@@ -416,13 +419,24 @@ class Guard:
             if isinstance(failure, (PluginError, InvariantError, *passed)):
                 raise
             text = on_one_line(f"{type(failure).__name__}: {failure}".removesuffix(": "))
-            raise self.broken(f"{where} raised {text}{_place(failure, self.cls)}") from failure
+            raise self.broken(f"{where} raised {text}{_place(failure, self.cls)}", arguments) from failure
 
-    def broken(self, what: str) -> PluginError:
-        """Stop the engine, and return the error to raise."""
+    def broken(self, what: str, arguments: Sequence[object] = ()) -> PluginError:
+        """Stop the engine, and return the error to raise. It names the pod or job among the call's ``arguments``."""
         problem = PluginError(f"plugin {self.name}: {what}")
+        problem._subject, problem._group = _subject_of(each for each in arguments if not isinstance(each, self.cls))
         self.give_up(problem)
         return problem
+
+
+def _subject_of(arguments: Iterable[object]) -> tuple[str, str]:
+    """Return the key of the first pod, task or job, and that of a pod's group. What is missing is ''."""
+    for each in arguments:
+        if isinstance(key := getattr(each, "key", None), EntityKey):
+            return str(key), ""
+        if isinstance(pod := getattr(each, "pod", each), Pod):
+            return str(key_of_pod(pod.key)), str(pod.group_key or "")
+    return "", ""
 
 
 @frozen

@@ -82,6 +82,8 @@ class CachedPreEnqueue(PreEnqueue):
         tree.refusal = status
         if plugin:
             info.unschedulable_plugins = plugins.rejector_sets[plugin]
+            if self.on_gated is not None and status is not None and not same_gate:
+                self.on_gated(tree.key, status)
         tree.insert_uniform(leaf, info)
         return not (plugin and same_gate)
 

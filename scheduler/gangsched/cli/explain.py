@@ -12,12 +12,13 @@ from gangsched.cli.options import (
     Words,
 )
 from gangsched.cli.output import narrow_width, print_document, print_text, screen_width
-from gangsched.cli.views.explain_text import explain_document, explain_text
+from gangsched.cli.views.explain_text import explain_document
 from gangsched.cli.views.tree_text import minimum_text, view_tree
 from gangsched.engine.inspection import Inspector
 from gangsched.why.answers.waiting_jobs import groups_with_pods
 from gangsched.why.caveats import gates_document
 from gangsched.why.evidence.observed import without_unread_volumes
+from gangsched.why.explain.text import explain_text
 from gangsched.why.input_notes import coscheduling_preemption
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey

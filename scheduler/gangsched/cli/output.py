@@ -12,8 +12,8 @@ from typing import Any
 import click
 
 from gangsched.api import Engine
-from gangsched.cli.views.cycle_text import cycle_text
 from gangsched.documents.yaml_writing import as_yaml
+from gangsched.engine.model.cycle_text import cycle_text
 from gangsched.engine.model.report import CycleReport
 from gangsched_framework.errors import on_one_line
 
@@ -26,7 +26,7 @@ def show_cycles(engine: Engine, *, on_stderr: bool) -> None:
     """Print each future cycle of the engine, step by step. The engine must have tracing on."""
 
     def show(report: CycleReport) -> None:
-        print_text(cycle_text(report, engine.queue_state()) + "\n", err=on_stderr)
+        print_text(cycle_text(report) + "\n", err=on_stderr)
 
     engine.on_report.append(show)
 

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from gangsched_framework.errors import GangschedError, on_one_line
+from gangsched_framework.durations import go_duration
+from gangsched_framework.errors import GangschedError, PluginError, on_one_line
 
 
 class FailedCore:
@@ -35,12 +36,27 @@ def has_failed(core: object) -> bool:
 
 def give_up(core: object, problem: BaseException) -> None:
     """Make every later use of ``core`` raise a GangschedError that names the first problem."""
-    if has_failed(core):
+    # The first problem comes here again on its way up, and may name its cycle by then.
+    if has_failed(core) and vars(problem).get("_ended") != id(core):
         return
+    vars(problem)["_ended"] = id(core)
     text = str(problem) if isinstance(problem, GangschedError) else f"{type(problem).__name__}: {problem}"
     core.__dict__.clear()
     core.__dict__["why"] = on_one_line(text.removesuffix(": "))
     core.__class__ = FailedCore
+
+
+def give_up_with_time(core: object, problem: BaseException) -> None:
+    """Like ``give_up``, but a plugin's error also gets the time, which the disabled core can no longer tell."""
+    if isinstance(problem, PluginError) and (clock := vars(core).get("clock")):  # it has none while it is built
+        problem._time = go_duration(clock.time)
+    give_up(core, problem)
+
+
+def name_cycle(problem: BaseException, entity: str) -> None:
+    """Let a plugin's error name the pod or root group whose cycle it has broken off."""
+    if isinstance(problem, PluginError):
+        problem._cycle = str(entity)
 
 
 def harmless(core: object, problem: BaseException) -> None:

@@ -19,9 +19,10 @@ from typing import TYPE_CHECKING, Protocol, Self
 from attrs import evolve
 
 from gangsched.engine.cluster.closed_queues import with_inherited_state, with_own_state
-from gangsched.engine.failed_core import changing, give_up, harmless
+from gangsched.engine.failed_core import changing, give_up, give_up_with_time, harmless, name_cycle
 from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
 from gangsched.engine.kube.evaluate import AtChoice, Evaluation, evaluate
+from gangsched.engine.model.cycle_text import requeue_step
 from gangsched.engine.model.decisions import Decision, RecordEvent
 from gangsched.engine.model.report import SESSION, CycleReport, NewOutcome, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
@@ -41,8 +42,10 @@ from gangsched_framework.runtime.plugin_state import export_plugins, restore_plu
 from gangsched_framework.saved_state import State
 from gangsched_framework.speeds import SpeedRule, Speeds
 from gangsched_framework.state.watched import watch_amounts
+from gangsched_framework.status import Status
 from gangsched_framework.volcano.tiers import VolcanoConfig
 from gangsched_queue.checkpoint import export_queue, restore_queue
+from gangsched_queue.views import part_of, state_of_one
 
 if TYPE_CHECKING:
     from gangsched.engine.volcano.scheduler import VolcanoScheduler
@@ -91,7 +94,7 @@ class Scheduler:
             registry,
             settings or Settings(),
             feature_gates or {},
-            partial(give_up, self),
+            partial(give_up_with_time, self),
             volcano,
             default_volcano,
         )
@@ -123,6 +126,8 @@ class Scheduler:
         self._has_users_plugin = has_session_plugin or any(map(registry.is_third_party, names))
         self._cycles_begun = 0  # sessions count, skipped retries do not
         self._open: Cycle | None = None  # the cycle that ``pop`` last gave to the host
+        if context.log.on:
+            self.queue.waiting.pre_enqueue.on_gated = self._log_gated
 
     def __repr__(self) -> str:
         return (
@@ -368,6 +373,7 @@ class Scheduler:
         try:
             report = cycle.submit(cycle.decide())
         except BaseException as problem:
+            name_cycle(problem, cycle.entity.key)
             give_up(self, problem)
             raise
         if not report.ends_waits:
@@ -422,6 +428,21 @@ class Scheduler:
         for watcher in self._before_cycle:
             watcher(entity)
         return CYCLES[entity.__class__](self._context, entity, number, self.clock.time)
+
+    def _log_gated(self, key: EntityKey, status: Status) -> None:
+        latest_cycle = self._cycles_begun + self.retries.skipped
+        self._context.log.stage("gated", latest_cycle, key, plugin=status.plugin, reason=status.message)
+
+    def _with_requeue(self, report: CycleReport) -> CycleReport:
+        """Return a traced report with a last step that says where its entity waits now.
+
+        Call it after the decisions are carried out, because the deletion of a victim may move its preemptor.
+        """
+        if report.entity == SESSION:  # it requeues nothing, but only a report with a step prints as a trace
+            return report if report.trace else evolve(report, trace=(TraceStep("complete", SESSION),))
+        waiting, key = self.queue.waiting, report.entity
+        step = requeue_step(key, part_of(waiting, key), state_of_one(self.world.forest, waiting, key))
+        return evolve(report, trace=(*report.trace, step))
 
     def _run_session(self) -> CycleReport:
         self.require_closed("step")

@@ -73,7 +73,11 @@ def test_what_it_does_wrong_is_told_on_one_line(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, verb: tuple[str, ...], method: str, body: str, complaint: str
 ) -> None:
     file = install(monkeypatch, tmp_path, method, body)
-    assert run(tmp_path, *verb) == (2, "", f"plugin Bad: {complaint.replace('FILE', str(file))}\n")
+    job = {
+        "pre_enqueue": "for pod/default/a of podgroup/default/g",
+        "placement_feasible": "in the cycle of podgroup/default/g",
+    }.get(method.partition("(")[0], "in the cycle of pod/default/p")
+    assert run(tmp_path, *verb) == (2, "", f"plugin Bad: {complaint.replace('FILE', str(file))} ({job} at 0s)\n")
 
 
 def test_a_constructor_that_raises_is_told_alike(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -86,7 +90,7 @@ def test_a_replay_ends_as_well(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, 
     install(monkeypatch, tmp_path, "pre_enqueue(self, pod)", "return True")
     trace = write(tmp_path / "t.jsonl", [add(0, node("n1")), add(1, pod("p")), add(2, pod("q"))])
     result = gangsched("replay", trace, "-c", configuration(tmp_path), *more)
-    complaint = "plugin Bad: pre_enqueue returned bool, but expected Status or None\n"
+    complaint = "plugin Bad: pre_enqueue returned bool, but expected Status or None (for pod/default/p at 1s)\n"
     assert (result.exit_code, result.stdout, result.stderr) == (2, "", complaint)
 
 

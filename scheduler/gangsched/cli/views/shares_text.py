@@ -8,7 +8,8 @@ from typing import Any
 from attrs import asdict
 
 from gangsched.documents.narrow import blocks, wrapped
-from gangsched_framework.accounting.shares import JobShare, Natural, QueueShare, ShareRound, SharesView, TreeShare
+from gangsched_framework.accounting.shares import JobShare, ShareRound, SharesView, TreeShare
+from gangsched_framework.accounting.shares_table import NUMBER_COLUMNS, policy_line, queue_table
 from gangsched_framework.amount_text import natural_number
 
 _NONE = "-"
@@ -31,31 +32,14 @@ def queues_text(view: SharesView, width: int | None, *, wide: bool) -> str:
 
     ``wide`` adds limits, the water-filling rounds and the share tree.
     """
-    header = ["QUEUE", "WEIGHT", "SHARE", "STATE", "PODS", "RESOURCE", "ALLOCATED", "DESERVED", "REQUEST"]
-    rows = [[*header, *(["GUARANTEE", "CAPABILITY", "PRIORITY"] if wide else [])]]
-    for queue in view.queues:
-        rows += _queue_rows(queue, wide)
-    right = (1, 2, 4, 6, 7, 8, *((9, 10, 11) if wide else ()))
-    policy = view.policy.replace("Proportion measures", "the shares follow Proportion and do not affect scheduling")
-    parts = [wrapped(f"policy: {policy}", width), blocks(rows, width, right, split=header.index("RESOURCE"))]
+    rows = queue_table(view, wide=wide)
+    parts = [wrapped(policy_line(view), width), blocks(rows, width, NUMBER_COLUMNS, split=rows[0].index("RESOURCE"))]
     parts += [wrapped(queue.refusal, width) for queue in view.queues if queue.refusal]
     if wide and view.rounds:
         parts.append("\n".join(("rounds of water-filling:", *_rounds(view))))
     if wide and view.tree is not None:
         parts.append("\n".join(("tree of shares:", *_tree(view.tree, 0))))
     return "\n\n".join(parts)
-
-
-def _queue_rows(queue: QueueShare, wide: bool) -> Iterator[list[str]]:
-    state = "Overused" if queue.overused else queue.state or "Unknown"
-    head = [queue.name, str(queue.weight), f"{queue.share:.3f}", state, str(queue.pods)]
-    names = dict.fromkeys((*queue.deserved, *queue.request, *queue.allocated, *(queue.guarantee if wide else ())))
-    for name in names or (_NONE,):
-        parts = [queue.allocated, queue.deserved, queue.request]
-        parts += [queue.guarantee, queue.capability] if wide else []
-        cells = [_amount(part, name) for part in parts]
-        yield [*head, name, *cells, *([str(queue.priority)] if wide else [])]
-        head = [""] * len(head)
 
 
 def jobs_text(view: SharesView, width: int | None, *, wide: bool, places: Mapping[str, int] = {}) -> str:
@@ -90,8 +74,4 @@ def _tree(node: TreeShare, depth: int) -> Iterator[str]:
 
 
 def _amounts(amounts: Mapping[str, float]) -> str:
-    return ", ".join(f"{name} {_amount(amounts, name)}" for name in amounts) or _NONE
-
-
-def _amount(amounts: Natural, name: str) -> str:
-    return natural_number(name, amounts[name]) if name in amounts else _NONE
+    return ", ".join(f"{name} {natural_number(name, amounts[name])}" for name in amounts) or _NONE

@@ -9,8 +9,7 @@ from typing import Any
 from attrs import evolve, frozen
 
 from gangsched.api import Engine
-from gangsched.cli.views.cycle_text import step_document
-from gangsched.cli.views.explain_text import attempt_text
+from gangsched.cli.views.explain_text import step_document
 from gangsched.cli.views.run_summary import tree_summary
 from gangsched.cli.views.run_text import run_text
 from gangsched.cli.views.run_view import PENDING, SUCCESS, RunView, view_run, with_purposes
@@ -18,6 +17,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.trace import TraceStep
 from gangsched.host.server.names import namesake_hint
+from gangsched.why.explain.text import attempt_text
 from gangsched.why.wording import counted
 from gangsched_framework.entity_key import POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError, did_you_mean

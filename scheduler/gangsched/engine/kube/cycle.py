@@ -9,6 +9,7 @@ from attrs import define
 
 from gangsched.engine.cluster.handle import EngineHandle
 from gangsched.engine.cluster.world import World
+from gangsched.engine.failed_core import name_cycle
 from gangsched.engine.kube.group_cycle import Evaluated, GroupCycle, KnownFailure
 from gangsched.engine.kube.pod_cycle import PodCycle
 from gangsched.engine.model.report import CycleReport
@@ -89,6 +90,7 @@ class Cycle:
         try:
             done = step()
         except BaseException as problem:
+            name_cycle(problem, self.entity.key)
             self._give_up(problem)
             raise
         self._stage = then

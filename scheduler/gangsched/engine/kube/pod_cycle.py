@@ -13,6 +13,7 @@ from gangsched_framework.framework import Framework
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.interface import PostFilterResult
 from gangsched_framework.status import Code, FitError, Status, unschedulable
+from gangsched_queue.views import part_of
 
 _FIT = "NodeResourcesFit"
 
@@ -58,7 +59,8 @@ class PodCycle:
             pods[entity.pod.key] = self._fail(outcome, outcome.status)
         if context.log.on:
             bound = sum(verdict.node is not None for verdict in pods.values())
-            context.log.result("submitted", self.number, entity.key, pods, context.outbox.peek(), bound=bound)
+            to = part_of(context.queue.waiting, entity.key)
+            context.log.result("submitted", self.number, entity.key, pods, context.outbox.peek(), bound=bound, to=to)
         trace = context.trace.take() if context.trace.on else ()
         decisions = context.outbox.take()
         return CycleReport(

@@ -64,7 +64,7 @@ class CycleReport:
         groups: The final verdict of each group.
         pods: The verdict of each pod by ``namespace/name``, in the order they were handled.
         decisions: What the host must carry out.
-        trace: The steps of the cycle, if tracing is on.
+        trace: The steps of the cycle, if tracing is on. ``print(report)`` then shows them as ``--trace`` does.
         jobs: For a session, the keys in ``pods`` of each job that changed.
         ends_waits: True if nothing was popped, and the report is on pods whose wait at Permit has ended.
     """
@@ -91,6 +91,11 @@ class CycleReport:
         if reason := main_refusal(self.pods):
             parts.append(repr(shorten(reason, _LONGEST_REASON, placeholder=" …")))
         return f"<CycleReport {self.cycle} at {go_duration(self.time)}, {self.entity}: {', '.join(parts)}>"
+
+    def __str__(self) -> str:
+        from gangsched.engine.model.cycle_text import cycle_text  # it imports this module
+
+        return cycle_text(self) if self.trace else repr(self)
 
     @property
     def changed(self) -> bool:

@@ -136,7 +136,7 @@ class SessionGuard:
             try:
                 return contained(function, arguments)
             except BaseException:
-                with guard.blaming(family):
+                with guard.blaming(family, arguments=arguments):
                     raise
             finally:
                 self._nodes, session.nodes = session.nodes, outer_nodes
@@ -190,7 +190,7 @@ def _checked(guard: Guard, family: str, function: Callable[..., Any]) -> Callabl
         answer = function(*arguments)
         if not fits(answer, arguments[-1]):
             kind = "NaN" if holds_nan(answer) else type(answer).__name__
-            raise guard.broken(f"{family} returned {kind}, but expected {expected}")
+            raise guard.broken(f"{family} returned {kind}, but expected {expected}", arguments)
         return answer
 
     def ask_for_key(*arguments: Any) -> Any:
@@ -203,14 +203,16 @@ def _checked(guard: Guard, family: str, function: Callable[..., Any]) -> Callabl
         scores = ask(subject, own_items)
         score_of = dict(zip(map(id, own_items), scores, strict=True))
         if not all(id(each) in score_of for each in items):
-            raise guard.broken(f"{family} removed items from its argument, but must score each of them")
+            raise guard.broken(f"{family} removed items from its argument, but must score each of them", [subject])
         return [score_of[id(each)] for each in items]
 
     def ask_for_best(task: Any, scores: dict[Any, float]) -> Any:
         count = len(scores)
         best = ask(task, scores)
         if best is None and len(scores) < count:
-            raise guard.broken(f"{family} removed nodes from the scores and chose none; refuse nodes in a predicate")
+            raise guard.broken(
+                f"{family} removed nodes from the scores and chose none; refuse nodes in a predicate", [task]
+            )
         return best
 
     if _ANSWERS[family] is _KEY:

@@ -11,7 +11,8 @@ from gangsched.replay.job_level.shapes import Nodes, Shape, Shapes, arrange
 from gangsched.replay.results.records import JobRecord
 from gangsched.traces.tables.jobs import Size
 from gangsched.traces.tables.trace import TableTrace
-from gangsched_framework.durations import FOREVER
+from gangsched_framework.durations import FOREVER, go_duration
+from gangsched_framework.errors import PluginError
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import DEFAULT_QUEUE, EntityKey, Pod
 from gangsched_framework.resources import Resources
@@ -121,10 +122,18 @@ def take_jobs(trace: TableTrace, shapes: Shapes, until: float) -> list[Job]:
 
 def in_queue_order(jobs: list[Job], sort_key: Callable[[Any], Any], columns: Sequence[str]) -> list[Job]:
     """Sort the jobs and set their ranks. As in the engine, sequence numbers count pods, and arrival breaks ties."""
+
+    def key_of(job: Job) -> Any:
+        try:
+            return sort_key(PlainFields(job, columns, job.rank, job.created))
+        except PluginError as problem:
+            problem._time = go_duration(job.created)  # the engine would ask when the job arrives
+            raise
+
     sequence = 1
     for job in jobs:
         job.rank, sequence = sequence, sequence + job.pods
-    ordered = sorted(jobs, key=lambda job: sort_key(PlainFields(job, columns, job.rank, job.created)))
+    ordered = sorted(jobs, key=key_of)
     for rank, job in enumerate(ordered):
         job.rank = rank
     return ordered

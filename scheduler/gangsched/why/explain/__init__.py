@@ -86,6 +86,11 @@ class Explanation:
     at_choice: bool = False
     placement: str = ""
 
+    def __str__(self) -> str:
+        from gangsched.why.explain.text import explain_text  # it imports this module
+
+        return explain_text(self)
+
 
 def explain(core: Scheduler, pod: Pod) -> Explanation:
     """Explain a known pod. The snapshot and the start index of the node search stay unchanged.

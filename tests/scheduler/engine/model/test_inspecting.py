@@ -90,6 +90,7 @@ def test_a_pod_that_waits_at_permit_is_logged_as_bound_once(logs):
 def test_questions_log_nothing_but_a_users_fork_does(logs):
     engine = Engine(logging=True)
     engine.apply(NODE, gang("g", 2, 8))
+    assert logs.pop()["event"] == "gated"
     engine.why("g"), engine.why(), engine.whatif(add_nodes=1), engine.explain("g-0"), engine.recent_failures()
     assert logs == []
     engine.fork().step()

@@ -36,6 +36,7 @@ def test_each_stage_of_a_cycle_is_one_event_with_cycle_and_entity_bound() -> Non
     logs = _run(logging=True)
 
     assert [(e["event"], e["cycle"], e["entity"]) for e in logs] == [
+        ("gated", 0, "podgroup/default/g"),
         ("popped", 1, "pod/default/big"),
         ("decided", 1, "pod/default/big"),
         ("submitted", 1, "pod/default/big"),
@@ -61,7 +62,7 @@ def test_the_log_says_how_each_kind_of_cycle_ends() -> None:
     assert stages(make_pod("p").obj()) == [("decided", "n1"), ("submitted", 1)]
     assert stages(make_pod("p").requests(cpu=4).obj()) == [("decided", ""), ("submitted", 0)]
     assert stages(make_pod("p").terminating().obj()) == [("submitted", 0)]
-    assert stages(group, member.priority(1).obj()) == [("refused",)]
+    assert stages(group, member.priority(1).obj()) == [("refused",), ("requeued", "Error")]
     assert stages(group, member.requests(cpu=4).obj()) == [
         *(("reconciled",), ("decided", "Unschedulable"), ("post_filtered",)),
         *(("completed",), ("submitted",), ("requeued", "Unschedulable")),

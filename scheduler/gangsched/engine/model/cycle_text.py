@@ -1,4 +1,4 @@
-"""Formats a cycle for ``--trace``: its feasibility checks, placements, reverts and result.
+"""Formats a cycle for ``--trace`` and ``print``: its feasibility checks, placements, reverts and result.
 
 ``remaining 2, scheduled 1, minimum 3 → Wait`` is one call of PlacementFeasible. It counts pods or child groups.
 """
@@ -6,27 +6,27 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any
 
-from gangsched.documents.columns import duration
 from gangsched.engine.model.decisions import Bind, SetGroupPhase
 from gangsched.engine.model.report import CycleReport, GroupVerdict, PodVerdict
 from gangsched.engine.model.settings import SECOND
 from gangsched.engine.model.trace import TraceStep
+from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import EntityKey
-from gangsched_framework.queue_state import EntityState, QueueState
+from gangsched_framework.queue_state import EntityState
 from gangsched_framework.status import Code
+from gangsched_framework.text import duration
 
 _INDENT = "  "
 _MOST_NAMES = 12
 
 
-def cycle_text(report: CycleReport, queue: QueueState) -> str:
-    """The cycle as lines that are indented by tree level. ``queue`` is the queue's state after the cycle."""
-    return "\n".join(_lines(report, queue))
+def cycle_text(report: CycleReport) -> str:
+    """The cycle as lines that are indented by tree level."""
+    return "\n".join(map(on_one_line, _lines(report)))
 
 
-def _lines(report: CycleReport, queue: QueueState) -> Iterator[str]:
+def _lines(report: CycleReport) -> Iterator[str]:
     if report.jobs is not None:
         yield f"cycle {report.cycle} at {duration(report.time)}: Volcano session"
         yield from step_lines(report.trace)
@@ -42,12 +42,7 @@ def _lines(report: CycleReport, queue: QueueState) -> Iterator[str]:
     yield f"{_INDENT}pods:" if report.pods else f"{_INDENT}no pod was tried"
     for pod, outcome in report.pods.items():
         yield _INDENT * 2 + _pod(pod, outcome)
-    yield f"{_INDENT}requeue: {_requeue(report.entity, queue)}"
-
-
-def step_document(step: TraceStep) -> dict[str, Any]:
-    """A step for JSON and YAML."""
-    return {"step": step.kind, "subject": str(step.subject), "text": step.text, "progress": step.progress}
+    yield from (f"{_INDENT}requeue: {step.text}" for step in report.trace if step.kind == "requeue")
 
 
 def step_lines(steps: Sequence[TraceStep]) -> Iterator[str]:
@@ -75,20 +70,16 @@ def step_lines(steps: Sequence[TraceStep]) -> Iterator[str]:
             yield _INDENT * max(step.depth, 1) + text
 
 
-def _requeue(key: EntityKey, queue: QueueState) -> str:
-    """Which queue holds the entity after its cycle, and with which pods."""
-    for entity in queue.active:
-        if entity.key == key:
-            return f"active queue, without backoff{_members(entity)}"
-    for entity in queue.backoff:
-        if entity.key == key:
-            ends = f" until {duration(entity.expires + SECOND)}" if entity.expires is not None else ""
-            return f"backoff{ends}{_members(entity)}"
-    for entity in queue.parked:
-        if entity.key == key:
-            gate = f", gated by {entity.gated_by}" if entity.gated_by else ""
-            return f"parked{gate}{_members(entity)}"
-    return "none, it has left the queue"
+def requeue_step(key: EntityKey, part: str, entity: EntityState | None) -> TraceStep:
+    """Return the step that says which ``part`` of the queue holds the entity after its cycle, and with which pods."""
+    if entity is None:
+        return TraceStep("requeue", key, "none, it has left the queue")
+    where = "active queue, without backoff" if part == "active" else part
+    if entity.expires is not None:
+        where += f" until {duration(entity.expires + SECOND)}"
+    elif entity.gated_by:
+        where += f", gated by {entity.gated_by}"
+    return TraceStep("requeue", key, where + _members(entity))
 
 
 def _members(entity: EntityState) -> str:

@@ -1,0 +1,45 @@
+"""Writes tables, durations and lists for people. The commands and the ``str`` of a result share these."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from gangsched_framework.durations import SECOND
+from gangsched_framework.errors import on_one_line
+
+GAP = 3
+"""The spaces between two columns."""
+_UNITS = (("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1))
+
+
+def columns(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> str:
+    """``rows`` under each other, the columns as wide as their longest cell; ``right`` names columns aligned right."""
+    rows = [[on_one_line(cell) for cell in row] for row in rows]  # a cell may hold any text of a user
+    count = max((len(row) for row in rows), default=0)
+    widths = [max((len(row[i]) for row in rows if i < len(row)), default=0) for i in range(count)]
+    lines = []
+    for row in rows:
+        cells = [cell.rjust(widths[i]) if i in right else cell.ljust(widths[i]) for i, cell in enumerate(row)]
+        lines.append((" " * GAP).join(cells).rstrip())
+    return "\n".join(lines)
+
+
+def duration(nanoseconds: int) -> str:
+    """A duration for people: the two largest units (``2h 5m``), ``0s``; below a second ``0.25s``."""
+    seconds, rest = divmod(nanoseconds, SECOND)
+    if seconds == 0 and rest:
+        return f"{nanoseconds / SECOND:.3g}s"
+    parts: list[str] = []
+    for name, size in _UNITS:
+        amount, seconds = divmod(seconds, size)
+        if amount or (name == "s" and not parts):
+            parts.append(f"{amount}{name}")
+        elif parts:
+            break
+    return " ".join(parts[:2])
+
+
+def listed(names: Iterable[str], most: int = 3) -> str:
+    """``a, b, c and 4 more``."""
+    every = list(names)
+    return ", ".join(every[:most]) + (f" and {len(every) - most:,} more" if len(every) > most else "")

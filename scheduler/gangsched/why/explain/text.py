@@ -1,0 +1,104 @@
+"""Formats an ``Explanation`` as text, for ``gangsched explain`` and ``print``."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable, Iterator, Sequence
+
+from gangsched.documents.columns import duration
+from gangsched.documents.narrow import blocks, with_text, wrapped
+from gangsched.engine.model.cycle_text import step_lines
+from gangsched.engine.model.trace import TraceStep
+from gangsched.why.explain import Explanation, NodeExplanation
+from gangsched.why.waiting import Waiting
+from gangsched_framework.errors import on_one_line
+
+_NONE = "-"
+
+
+def explain_text(explanation: Explanation, notes: Iterable[str] = (), width: int | None = None) -> str:
+    """A few lines about the pod, a table of the feasible nodes with their scores, and a table of the rejected nodes."""
+    parts = [_indented((*_head(explanation), *(f"  {note}" for note in notes)), width)]
+    feasible = [node for node in explanation.nodes if node.feasible]
+    refused = [node for node in explanation.nodes if not node.feasible]
+    if feasible:
+        parts.append(_scores(feasible, width))
+    if refused:
+        parts.append(_refusals(refused, width))
+    if explanation.attempt:
+        parts.append(attempt_text(explanation.entity, explanation.attempt, width))
+    return "\n\n".join(parts)
+
+
+def attempt_text(entity: str, steps: Sequence[TraceStep], width: int | None = None) -> str:
+    """The steps of a cycle that was only rehearsed."""
+    return _indented((f"an attempt of {entity} now:", *step_lines(steps)), width)
+
+
+def _indented(lines: Iterable[str], width: int | None) -> str:
+    """Join the lines. One that is too long continues further in, since its indent shows its depth in the tree."""
+    fitted = []
+    for line in map(on_one_line, lines):
+        text = line.lstrip(" ")
+        depth = len(line) - len(text)
+        fitted.append(textwrap.indent(wrapped(text, None if width is None else width - depth), " " * depth))
+    return "\n".join(fitted)
+
+
+def _head(explanation: Explanation) -> Iterator[str]:
+    where = f"on {explanation.node}" if explanation.node else "has no node"
+    of = "" if explanation.entity.kind == "pod" else f", of {explanation.entity}"
+    yield f"pod {explanation.pod}{of}: {where}"
+    if explanation.waiting is not None:
+        yield from (f"  {line}" for line in _waits(explanation.waiting))
+    if not explanation.nodes:
+        yield f"  no node is evaluated: {explanation.message}"
+        return
+    yield f"  {_verdict(explanation)}"
+    yield f"  looked at node by node: {explanation.by_nodes}" if explanation.by_nodes else "  looked at by columns"
+
+
+def _verdict(explanation: Explanation) -> str:
+    chosen = explanation.chosen
+    if not explanation.at_choice:
+        when = "if scheduled again" if explanation.node else "tried alone now"
+        return f"{when}, it goes to {chosen}" if chosen else f"{when}, it fits nowhere: {explanation.message}"
+    when = "at its turn in this cycle" + (f", within {explanation.placement}" if explanation.placement else "")
+    if not chosen:
+        return f"{when}, it fits nowhere: {explanation.message}"
+    return f"{when}, it goes to {chosen}" + ("" if explanation.node else ", but the cycle does not bind it")
+
+
+def _waits(waiting: Waiting) -> Iterator[str]:
+    attempts = f"{waiting.attempts} attempt{'' if waiting.attempts == 1 else 's'}"
+    if waiting.container.istitle():  # a Volcano job has a phase and counts no attempts
+        yield f"waits: its job is in phase {waiting.container}"
+    else:
+        yield f"waits: {waiting.container or 'in no queue'}, {attempts}"
+    if waiting.backoff_left is not None:
+        yield f"backoff left: {duration(max(0, waiting.backoff_left))}"
+    if waiting.gated_by:
+        yield f"gated by {waiting.gated_by}" + (f": {waiting.reason}" if waiting.reason else "")
+    elif waiting.reason:
+        yield f"passed over: {waiting.reason}" if waiting.container == "active" else f"because: {waiting.reason}"
+    if waiting.rejected_by:
+        yield f"rejected by {', '.join(waiting.rejected_by)}"
+    if waiting.message:
+        yield f"last message: {waiting.message}"
+
+
+def _scores(nodes: list[NodeExplanation], width: int | None) -> str:
+    """A table with a column for each plugin. A cell shows the raw score, then the normalized score times the weight."""
+    plugins = list(dict.fromkeys(score.plugin for node in nodes for score in node.scores))
+    rows: list[tuple[str, ...]] = [("NODE", "TOTAL", *plugins)]
+    for node in nodes:
+        by_plugin = {score.plugin: score for score in node.scores}
+        cells = [f"{s.raw} → {s.normalized}×{s.weight}" for s in (by_plugin.get(p) for p in plugins) if s is not None]
+        padding = [""] * (len(plugins) - len(cells))
+        rows.append((node.node, _NONE if node.total is None else str(node.total), *cells, *padding))
+    return blocks(rows, width)
+
+
+def _refusals(nodes: list[NodeExplanation], width: int | None) -> str:
+    rows = [(node.node, node.plugin or _NONE, node.code.value, node.message) for node in nodes]
+    return with_text([("NODE", "REFUSED BY", "CODE", "MESSAGE"), *rows], width)
