@@ -38,7 +38,13 @@ def main() -> None:
     unused = {"gangsched", "python", "pip", "pytest"}
     for program, *arguments in commands(Path("README.md").read_text(encoding="utf-8")):
         print("$", shlex.join([program, *arguments]), flush=True)
-        subprocess.run([f".venv/bin/{program}", *arguments], check=True, env=environment)
+        done = subprocess.run([f".venv/bin/{program}", *arguments], env=environment, stderr=subprocess.PIPE, text=True)
+        sys.stderr.write(done.stderr)
+        has_waiting_pods = program == "gangsched" and done.returncode == 1 and "Traceback" not in done.stderr
+        if done.returncode and not has_waiting_pods:
+            sys.exit(f"README.md: that example ended with exit code {done.returncode}")
+        if program == "python" and done.stderr:
+            sys.exit("README.md: that example logged a warning")
         unused.discard(program)
     if unused:
         sys.exit(f"README.md: found no example that runs {' or '.join(sorted(unused))}")
