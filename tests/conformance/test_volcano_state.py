@@ -8,15 +8,17 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from attrs import evolve
 
 from gangsched.conform import volcano
 from gangsched.conform.documents import read_scenarios
 from gangsched.conform.runner import play
 from gangsched.conform.scenario import Options, Scenario
-from tests.conformance.recordings import PARTS, part_of_all_random
+from tests.conformance.recordings import ALL_RANDOM, PARTS, part_of_all_random
 
 HERE = Path(__file__).parent
 OPENING = Options(state_only=True)
+CHANCE_ORDER = "random-reclaim-0866"
 SCENARIOS = {scenario.name: scenario for scenario in read_scenarios([HERE / "volcano"])}
 
 pytestmark = pytest.mark.conformance
@@ -37,7 +39,18 @@ def test_the_whole_set(oracle, part) -> None:
     scenarios = [*part_of_all_random("volcano", part), *list(SCENARIOS.values())[part :: len(PARTS)]]
     outcomes = [volcano.play(scenario, oracle=oracle) for scenario in scenarios]
     assert [outcome.name for outcome in outcomes if outcome.verdict != "passed"] == []
-    assert [each.name for each in outcomes if each.reason and "discards an eviction" not in each.reason] == []
+    others = {each.name for each in outcomes if each.reason and "discards an eviction" not in each.reason}
+    assert others <= {CHANCE_ORDER}
+
+
+def test_a_chance_order_of_victims_differs_on_purpose_only_if_it_explains_everything():
+    (scenario,) = (each for each in read_scenarios([ALL_RANDOM / "volcano.jsonl.gz"]) if each.name == CHANCE_ORDER)
+    outcome = volcano.play(scenario)
+    assert (outcome.verdict, outcome.differs) == ("passed", True)
+    assert "one session's chance order" in outcome.reason
+    assert volcano.play(evolve(scenario, document={**scenario.document, "orderFree": True})).verdict == "failed"
+    scenario.document["result"]["sessions"][0]["pipelined"] = {}
+    assert volcano.play(scenario).verdict == "failed"
 
 
 @pytest.mark.parametrize(

@@ -48,17 +48,24 @@ def _explaining_quirks(scenario: Scenario, found: list[Difference]) -> list[str]
         if not left:
             return ["S20"]
         found = left if "S20" in listed else found
+    if scenario.document.get("orderFree") is False and not compare(scenario, one_order=True)[0]:
+        return ["order"]
     sessions = scenario.document["result"].get("sessions")
     return listed if "S13" in listed and stale_heap_may_explain(sessions, found) else []
 
 
 def compare(
-    scenario: Scenario, *, state_only: bool = False, oracle: bool = False, imitate_s20: bool = False
+    scenario: Scenario,
+    *,
+    state_only: bool = False,
+    oracle: bool = False,
+    imitate_s20: bool = False,
+    one_order: bool = False,
 ) -> tuple[list[Difference], str]:
     """The differences of the first session that has any, and a note on what was not compared."""
     given, result = scenario.document["scenario"], scenario.document["result"]
     try:
-        player = VolcanoPlayer(given, oracle=oracle, imitate_s20=imitate_s20)
+        player = VolcanoPlayer(given, oracle=oracle, imitate_s20=imitate_s20, one_order=one_order)
     except ConfigurationError as refusal:
         return ([] if "confError" in result else [Difference(None, "confError", None, str(refusal))]), ""
     recorded, note = result.get("sessions") or [], ""

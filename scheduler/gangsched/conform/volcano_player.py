@@ -12,7 +12,7 @@ from gangsched.config.problems import Source
 from gangsched.config.volcano import VolcanoReader
 from gangsched.conform.records import Record
 from gangsched.conform.volcano_objects import Raw, group_of, objects_of, pod_of
-from gangsched.conform.volcano_quirks import hide_restored_victims
+from gangsched.conform.volcano_quirks import hide_restored_victims, keep_victims_in_name_order
 from gangsched.conform.volcano_records import answer, job_name, orders, placements, plugin_state
 from gangsched.engine.model.decisions import Bind, Evict, SetCondition
 from gangsched.engine.model.settings import SECOND, Settings
@@ -36,12 +36,15 @@ def _defaults() -> tuple[Registry, SchedulerConfig]:
 class VolcanoPlayer:
     """Plays one scenario's sessions. Raises ConfigFileError for a refused configuration."""
 
-    def __init__(self, scenario: Raw, *, oracle: bool = False, imitate_s20: bool = False) -> None:
+    def __init__(
+        self, scenario: Raw, *, oracle: bool = False, imitate_s20: bool = False, one_order: bool = False
+    ) -> None:
         registry, kube = _defaults()
         source = Source("conf", scenario["conf"])
         config = VolcanoReader(Source("conf"), registry, lenient=True).read(parse_document(source))
         config = evolve(config, builtin_queues=False)
         self._scenario, self._imitate_s20 = scenario, imitate_s20
+        self._one_order = one_order
         settings = Settings(oracle=oracle or imitate_s20)
         self._core = Scheduler(kube.profiles, registry, settings=settings, volcano=config)
         assert self._core.volcano is not None
@@ -65,6 +68,8 @@ class VolcanoPlayer:
         bound = [task for task in session.tasks.values() if task.status == BOUND]
         if self._imitate_s20:
             hide_restored_victims(session)
+        if self._one_order:
+            keep_victims_in_name_order(session)
         record: Record = {"open": plugin_state(session, volcano.plugins.by_name), "orders": orders(session)}
         probes = self._scenario.get("probes") if number == 1 else None
         record["probes"] = [{**probe, "result": answer(session, probe)} for probe in probes or ()]

@@ -9,14 +9,17 @@ from typing import Any
 from gangsched.conform.records import Record
 from gangsched.conform.scenario import Difference
 from gangsched_framework.volcano import Session, TaskInfo
+from gangsched_framework.volcano.callbacks import VictimFilter
 from gangsched_framework.volcano.infos import BOUND, RUNNING
 
 DEPARTURES = {
     "S20": "after it discards an eviction, Volcano leaves the pod out of node scores and pod counts, and calls it "
     "Running even if it was Bound; gangsched restores the pod as it was",
     "S13": "Volcano's preempt and reclaim may serve queues and jobs in a stale order; gangsched uses the current order",
+    "order": "the recording holds one session's chance order of a node's possible victims; Volcano draws a new order "
+    "in each session until it finds victims, and gangsched tries further orders at once",
 }
-"""The text that users see for each defect of Volcano, by its label in the ``quirks`` of a recording."""
+"""The text that users see for each departure. A defect of Volcano has its label in the ``quirks`` of a recording."""
 
 
 def hide_restored_victims(session: Session) -> None:
@@ -43,6 +46,17 @@ def hide_restored_victims(session: Session) -> None:
     for family in ("predicate", "batch_node_order"):
         callbacks = session.callbacks[family]
         callbacks[:] = [(plugin, tier, partial(without_hidden, call)) for plugin, tier, call in callbacks]
+
+
+def keep_victims_in_name_order(session: Session) -> None:
+    """Imitate the recorded session, in which the plugins saw a node's candidates only in the order of their names."""
+
+    def by_name(choose: VictimFilter, task: TaskInfo, candidates: Sequence[TaskInfo]) -> Sequence[TaskInfo] | None:
+        return choose(task, sorted(candidates, key=lambda each: each.uid))
+
+    for family in ("preemptable", "reclaimable"):
+        callbacks = session.callbacks[family]
+        callbacks[:] = [(plugin, tier, partial(by_name, choose)) for plugin, tier, choose in callbacks]
 
 
 def stale_heap_may_explain(sessions: Sequence[Record], found: Sequence[Difference]) -> bool:

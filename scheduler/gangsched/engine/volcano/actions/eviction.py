@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Literal
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Sequence
 
 from gangsched.engine.volcano.actions.common import in_task_order
+from gangsched.engine.volcano.actions.victim_orders import Answers, Family, further_orders, kind_of
 from gangsched.engine.volcano.search import Search
 from gangsched_framework.volcano import JobInfo, NodeInfo, Refusal, Session, Statement, TaskInfo, Veto
 
@@ -13,7 +14,6 @@ NEVER = Refusal("PreemptionPolicyNever", "the pod's preemptionPolicy is Never")
 NO_VICTIMS = Refusal("NoVictims", "no node has enough tasks that may be evicted")
 
 Attempt = Callable[[Session, Search, Statement, TaskInfo], Refusal | None]
-Family = Literal["preemptable", "reclaimable"]
 
 
 def evict_for_job(session: Session, search: Search, job: JobInfo, attempt: Attempt) -> None:
@@ -44,33 +44,57 @@ def evict_on_node(
     """Evict allowed candidates until ``fits``, and pipeline the task. None if that fails; nothing has changed then."""
     if not _would_free_enough(task, node, candidates):
         return None
-    victims, answers = _allowed(session, family, task, candidates)
-    if family == "reclaimable" and len(candidates) > 1 and not _would_free_enough(task, node, victims):
-        # gang allows a job's first candidates and capacity its last, so their choices may miss each other. Volcano
-        # draws a new order in each session, and so finds the victims sooner or later.
-        in_reverse, their_answers = _allowed(session, family, task, candidates[::-1])
-        if _would_free_enough(task, node, in_reverse):
-            victims, answers = in_reverse, their_answers
-    if answers is not None:
-        record_vetoes(session, task.job, [each for each in candidates if each not in victims], answers)
-    if not _would_free_enough(task, node, victims):
-        return None
-    statement, ordered = Statement(session), session.victim_queue(victims, task)
-    while not fits(node):
-        if not ordered:
-            statement.discard()
-            return None
-        statement.evict(ordered.pop(), task)
-    statement.pipeline(task, node)
-    return statement
+    for victims in _choices(session, family, task, node, candidates):
+        statement, ordered = Statement(session), session.victim_queue(victims, task)
+        while not (has_room := fits(node)) and ordered:
+            statement.evict(ordered.pop(), task)
+        if has_room:
+            statement.pipeline(task, node)
+            return statement
+        statement.discard()
+    return None
+
+
+def _choices(
+    session: Session, family: Family, task: TaskInfo, node: NodeInfo, candidates: Sequence[TaskInfo]
+) -> Iterator[Sequence[TaskInfo]]:
+    """Yield the sets of victims that the plugins allow in some order of the candidates, and that would free enough.
+
+    The caller may need more than one, because the queue's limit or a predicate can still refuse the task.
+    """
+    failed: list[Counter[Hashable]] = []
+    by_name, answers_by_name = _allowed(session, family, task, candidates)
+    if _would_free_enough(task, node, by_name):
+        _explain(session, task, candidates, by_name, answers_by_name)
+        yield by_name
+        failed.append(_kinds(by_name))
+    for order in further_orders(session, family, task, node, candidates, answers_by_name):
+        victims, answers = _allowed(session, family, task, order)
+        if _would_free_enough(task, node, victims) and not any(_kinds(victims) <= each for each in failed):
+            _explain(session, task, candidates, victims, answers)
+            yield victims
+            failed.append(_kinds(victims))
+    if not failed:
+        _explain(session, task, candidates, by_name, answers_by_name)
 
 
 def _allowed(
     session: Session, family: Family, task: TaskInfo, candidates: Sequence[TaskInfo]
-) -> tuple[Sequence[TaskInfo], dict[str, Sequence[TaskInfo]] | None]:
-    """Return the candidates that may be evicted and, if the session explains itself, what each plugin has allowed."""
-    answers: dict[str, Sequence[TaskInfo]] | None = {} if session.explaining else None
+) -> tuple[Sequence[TaskInfo], Answers]:
+    """Return the candidates that may be evicted, and what each plugin has allowed."""
+    answers: Answers = {}
     return session.victims(family, task, candidates, answers), answers
+
+
+def _kinds(victims: Sequence[TaskInfo]) -> Counter[Hashable]:
+    return Counter((each.job, kind_of(each)) for each in victims)
+
+
+def _explain(
+    session: Session, task: TaskInfo, candidates: Sequence[TaskInfo], victims: Sequence[TaskInfo], answers: Answers
+) -> None:
+    if session.explaining:
+        record_vetoes(session, task.job, [each for each in candidates if each not in victims], answers)
 
 
 def _would_free_enough(task: TaskInfo, node: NodeInfo, victims: Sequence[TaskInfo]) -> bool:
