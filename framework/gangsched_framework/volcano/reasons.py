@@ -36,7 +36,12 @@ class Limit:
         amounts = (self.used, self.requested, self.allowed)
         used, requested, allowed = (natural_number(self.resource, each) for each in amounts)
         owner = f"queue {self.queue}" if self.queue else "the cluster"
-        return f"{owner} would need {used} + {requested} {self.resource}, above its {self.name} limit of {allowed}"
+        needs = f"{owner} would need {used} + {requested} {self.resource}"
+        if natural_number(self.resource, self.used + self.requested) != allowed:
+            return f"{needs}, above its {self.name} limit of {allowed}"
+        if self.name == "deserved":  # water-filling only approaches its result, and Volcano compares strictly
+            return f"{needs}, above its deserved limit, which Volcano's rounding leaves just under {allowed}"
+        return f"{needs}, slightly above its {self.name} limit of about {allowed}"
 
 
 @value

@@ -15,6 +15,7 @@ from gangsched.why.answers.autoscaling import by_evidence
 from gangsched.why.answers.waiting_jobs import groups_with_pods, waiting_jobs
 from gangsched.why.causes.members import lost_bare_pods, lost_minimum
 from gangsched.why.evidence.autoscaler import Autoscalers
+from gangsched.why.evidence.child_order import other_starts_by_age
 from gangsched.why.evidence.pools import pool_verdict
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.state.cluster import Cluster
@@ -51,10 +52,14 @@ class Effect:
     """Why its workload restarts more pods than the victims, or ''."""
     lost_anyway: int = 0
     """How many of the victims lose their node without the change too. ``before`` does not count them."""
+    by_age: str = ""
+    """How kube-scheduler's order of children would change the start of this tree, or ''."""
 
     def document(self) -> dict[str, Any]:
         counts = {"boundBefore": self.before, "bound": self.after, "pods": self.pods}
         why: dict[str, Any] = {"cause": self.answer.cause, "summary": self.answer.summary} if self.answer else {}
+        if self.by_age:
+            why["summary"] = f"{why.get('summary', '')} {self.by_age}".lstrip()
         evicted = {"evictedPods": dict(self.evicted)} if self.evicted else {}
         failure = {"fails": True, "summary": self.failure} if self.failure else {}
         restart = {"restart": self.restart} if self.restart else {}
@@ -77,7 +82,7 @@ class Effect:
             self.job,
             "fails" if self.failure else effect,
             f"{self.before} → {self.after}/{self.pods}",
-            "; ".join(notes),
+            "; ".join([*notes, self.by_age] if self.by_age else notes),
         )
 
     def _loss(self) -> str:
@@ -128,6 +133,8 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
         pods = len((new.get(name) or old[name]).pods) or (len(keys) if failure else 0)
         anyway = _lost_count(unchanged, evicted)
         effects.append(Effect(name, kind, before, after, pods, evicted, answers.get(name), failure, restart, anyway))
+    by_age = other_starts_by_age(after_run, (effect.job for effect in effects))
+    effects = [evolve(effect, by_age=by_age.get(effect.job, "")) for effect in effects]
     return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
 
 

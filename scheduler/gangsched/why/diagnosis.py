@@ -6,6 +6,7 @@ from gangsched.why.causes.binding import stopped_before_binding
 from gangsched.why.causes.elastic_quota import over_elastic_quota
 from gangsched.why.causes.pools import lacks_node_of_pool
 from gangsched.why.causes.shortage import Shortage
+from gangsched.why.evidence.child_order import fits_by_age
 from gangsched.why.state.cluster import Cluster, Finding
 from gangsched.why.state.jobs import Goal
 from gangsched.why.table import TABLE, row_of
@@ -26,6 +27,8 @@ def diagnose(cluster: Cluster, goal: Goal) -> Finding:
     finding = over_elastic_quota(shortage, finding) or lacks_node_of_pool(cluster, goal, finding) or finding
     lines = dict.fromkeys(line for detail in row_of(finding).details for line in detail(shortage))
     finding.details += [line[0].upper() + line[1:] for line in lines if line and line not in finding.summary]
+    if by_age := fits_by_age(cluster, goal):
+        finding.summary += f" {by_age}"  # tables show no details
     return finding
 
 

@@ -467,6 +467,8 @@ class Answer(ShownAsText):
     steps: tuple[OpenStep, ...] = ()
     _upcoming: tuple[str, str] | None = field(default=None, alias="_upcoming", kw_only=True, eq=False, repr=False)
     """The state and the summary that ``text`` shows instead, if the engine has yet to bind some of ``bound``."""
+    _also_failed: tuple[str, ...] = field(default=(), alias="_also_failed", kw_only=True, eq=False, repr=False)
+    """The groups besides ``failed_group`` whose failure has reverted some of ``rolled_back``."""
 
     def titled(self, text: str) -> str:
         """The text with generated groups named after their workloads, and with Volcano's Job as ``vcjob``."""

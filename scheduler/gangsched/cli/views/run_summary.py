@@ -14,6 +14,7 @@ from gangsched.engine.model.report import CycleReport
 from gangsched.host.jobs.index import PARTLY_RUNNING, RUNNING, WAITING, state_of
 from gangsched.why.answers.waiting_jobs import waiting_jobs
 from gangsched.why.ask import waiting_without_pods
+from gangsched.why.evidence.child_order import other_starts_by_age
 from gangsched.why.model import Answer
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import Job, Jobs
@@ -49,7 +50,8 @@ def run_summary(
     }
     present = [job for job in ordered if job.pods or job in answers]
     parts = [_head(cluster, present, len(podless), len(evicted), namespace)]
-    parts += _fitted(tables, width)
+    by_age = other_starts_by_age(cluster, (job.name for job in ordered))
+    parts += _fitted({**tables, ("TREE", "NOTE"): sorted(by_age.items())}, width)
     bound = (cluster.pods[key] for key in engine.bindings if is_shown(key, namespace))
     if simulated := sum(map(cluster.facts.is_observed, bound)):
         parts.append(f"Simulated: the model binds {counted(simulated, 'pod')} that the cluster has not bound.")
@@ -114,7 +116,8 @@ def _group_rows(jobs: Jobs, key: EntityKey, answer: Answer | None, depth: int = 
     group, pods = jobs.forest.group(key), jobs.below(key)
     bound, cause = _bound(pods), ""
     if answer is not None:
-        notes = dict.fromkeys(answer.rolled_back, "fits, but is rolled back") | {answer.failed_group: "fails here"}
+        notes = dict.fromkeys(answer.rolled_back, "fits, but is rolled back")
+        notes |= dict.fromkeys((answer.failed_group, *answer._also_failed), "fails here")
         cause = notes.get(key, "") if depth else answer.brief
     state = state_of(bound, len(pods)) if pods or answer else "no pods"
     minimum = str(group.minimum) if group is not None and group.gang else "-"

@@ -15,6 +15,7 @@ from gangsched.replay.playing.player import Player, ReadOnlyHook
 from gangsched.traces.annotations import source_of
 from gangsched.traces.times import seconds
 from gangsched.why.diagnosis import diagnose
+from gangsched.why.evidence.child_order import BY_AGE
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.objects import POD, EntityKey, Group, Pod
 
@@ -158,6 +159,8 @@ def _note_cause(cluster: Cluster, wait: Wait) -> None:
     if goal.pending or goal.group:
         finding = diagnose(cluster, goal)
         cause = finding.cause or BACKOFF
-        wait.examples.setdefault(cause, finding.summary)
+        # An earlier example of the same cause must not hide that only the order of its children keeps the job waiting.
+        if cause not in wait.examples or BY_AGE in finding.summary:
+            wait.examples[cause] = finding.summary
         if not wait.changes or wait.changes[-1][1] != cause:
             wait.changes.append((cluster.core.now, cause))

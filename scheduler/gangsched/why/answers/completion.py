@@ -93,6 +93,7 @@ def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: boo
     yield bypassed_gang(given, job)
     yield from (line for line in hindrances if line[1:].removesuffix(".") not in answer.summary)
     yield too_few_bound(given, after_run, job)
+    yield from _child_order(case)
     yield from answer.details
     if case.is_named and answer.cause in (*OF_ROOM, "queue"):
         yield unoffered_devices(given, case.goal.pending)
@@ -105,6 +106,12 @@ def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: boo
         yield from notes(given, after_run, case.pods, answer.cause)
     else:
         yield from only_in_model(given, after_run, answer.cause)
+
+
+def _child_order(case: Case) -> Iterator[str]:
+    for job in case.jobs:
+        if sentence := case.question.starts_by_age.get(job.name):
+            yield sentence if len(case.jobs) == 1 else f"{job.name}: {sentence}"
 
 
 def _preemption_by_kueue(case: Case, answer: Answer) -> str:

@@ -39,6 +39,7 @@ def answer_of(
         rolled_back=tuple(map(str, finding.attempt.rolled_back)),
         remedies=tuple(remedies),
         forecast=forecast,
+        _also_failed=tuple(map(str, finding.attempt.failed_elsewhere.values())),
     )
 
 

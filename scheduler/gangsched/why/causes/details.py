@@ -94,5 +94,9 @@ def _failed_child(shortage: Shortage) -> str:
     if shortage.cluster.jobs.started(failed):
         return f"Child {failed.name} has its minimum; its other pods wait."
     text = f"Child {failed.name} failed after placing {counted(shortage.attempt.placed, 'pod')}."
-    groups = listed(f"{key.name} ({counted(count, 'pod')})" for key, count in undone.items())
-    return f"{text} These groups were rolled back with it: {groups}." if undone else text
+    elsewhere = shortage.attempt.failed_elsewhere
+    if own := listed(f"{key.name} ({counted(count, 'pod')})" for key, count in undone.items() if key not in elsewhere):
+        text += f" These groups were rolled back with it: {own}."
+    if others := listed(f"{key.name} when {by.name} failed" for key, by in elsewhere.items()):
+        text += f" In other subtrees, the cycle rolled back {others}."
+    return text

@@ -135,7 +135,7 @@ class Shortage:
                 self.pod = pod
                 return self._awaits_devices(pod) or self._excluded()
         for name in self.short:
-            if self.total[name] > nodes.allocatable(name).sum():
+            if self.total[name] > nodes.allocatable(name).sum() and not self._only_queue_stops_growth():
                 self.resource = name
                 return self._resources()
         return None
@@ -167,6 +167,8 @@ class Shortage:
         if self.short and borrowers(cluster, self.pod, self.resource) and is_entitled(cluster, self.needed):
             queue = cluster.queue_of(self.pod)
             return "queue", f"{self._needs()}. Queue {queue} deserves that much, but other queues hold it."
+        if self.left and self._only_queue_stops_growth():
+            return "queue", f"{self._needs()}. The nodes have room for some, but {attempt.queue}."
         if not attempt.queue or self.left:
             return None
         if limit is not None and limit.name != "capability" and not self.ahead:
@@ -176,6 +178,20 @@ class Shortage:
             if limit.requested > size or (limit.allowed >= size and not guarantees(cluster, attempt)):
                 return "capacity", f"the cluster is too small to admit it ({attempt.queue})."
         return "queue", f"{self._needs()}, which the nodes have free, but {attempt.queue}."
+
+    def _only_queue_stops_growth(self) -> bool:
+        """Whether the job has its minimum, and its queue refuses a further pod or child for which nodes have room."""
+        cluster, attempt = self.cluster, self.attempt
+        if not attempt.queue or self.goal.group is not None:
+            return False
+        without_node = attempt.pod.spec if attempt.pod and attempt.reasons else None
+        unlike = {(pod.group_key, pod.spec): pod for pod in self.needed if pod.spec is not without_node}
+        for pod in unlike.values():
+            short_child = cluster.jobs.goal(self.goal.job, pod.entity_key).group
+            together = cluster.needed(short_child) or [pod]
+            if not self.nodes.pack(self.nodes.hardest_first(together), rules=True, rows=self.domain):
+                return True
+        return False
 
     def _resources(self) -> Verdict | None:
         name, nodes = self.resource, self.nodes
@@ -255,7 +271,7 @@ class Shortage:
 
     def _refused(self) -> Verdict:
         """The verdict when the resources suffice: a plugin refuses, or the scheduler's own placements leave no room."""
-        placed = self.attempt.placed + sum(self.attempt.rolled_back.values())
+        placed = self.attempt.placed_together
         self.left = [self.pod] * max(1, len(self.needed) - placed)
         if self.attempt.veto:
             return self.of_refusal, f"{self.attempt.veto}."
@@ -304,7 +320,7 @@ class Shortage:
         the number that the scheduler placed.
         """
         packed = len(self.needed) - len(self.left)
-        return min(packed, self.attempt.placed + sum(self.attempt.rolled_back.values())) if self.filtered else packed
+        return min(packed, self.attempt.placed_together) if self.filtered else packed
 
     def allowed_room(self) -> str:
         """A sentence on the free resources of the nodes that the pod's rules allow, or ''.

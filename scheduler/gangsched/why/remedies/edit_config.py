@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gangsched.config import default_config
 from gangsched.config.group_scheduling import chosen
+from gangsched.why.evidence.child_order import tree_by_age
 from gangsched.why.model import Change, ConfigEdit, Remedy
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
@@ -117,15 +118,18 @@ def _with_whole_bundles(cluster: Cluster, config: VolcanoConfig, action: str) ->
 
 
 def _reorder_tree(cluster: Cluster, finding: Finding, pod: Pod, prover: Prover) -> Iterator[Remedy | None]:
-    """Try other orders for a tree whose needed pods would fit, but whose first children take their room."""
+    """Try other orders for a tree whose first children take the room of the others. kube-scheduler's comes first."""
     nodes, config = cluster.nodes, cluster.engine.config
-    if not finding.attempt.rolled_back or nodes.pack(nodes.hardest_first(finding.needed), rules=True):
-        return
-    for name, value in (("childOrder", "smallest"), ("childOrder", "hardest"), ("evaluation", "doubleRun")):
+    options = [("childOrder", "creation")] if tree_by_age(cluster, cluster.jobs.of_pod(pod)) else []
+    if finding.attempt.rolled_back and not nodes.pack(nodes.hardest_first(finding.needed), rules=True):
+        options += [("childOrder", "smallest"), ("childOrder", "hardest"), ("evaluation", "doubleRun")]
+    for name, value in options:
         if (choices := chosen({name: value}, config.group_scheduling)) != config.group_scheduling:
             document = {"scheduler": pod.scheduler_name, "enablePlugins": [], "groupScheduling": {name: value}}
             edit = ConfigEdit(evolve(config, group_scheduling=choices), document)
-            text = f"set groupScheduling.{name}: {value}, which gangsched has and kube-scheduler does not"
+            is_upstream = value == "creation"
+            who = "kube-scheduler 1.37 always uses" if is_upstream else "gangsched has and kube-scheduler does not"
+            text = f"set groupScheduling.{name}: {value}, which {who}"
             yield prover.proved(Remedy("change-config", text, Change(configs=(edit,))))
 
 

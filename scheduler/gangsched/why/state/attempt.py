@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterator
 
 from attrs import define, field
 
@@ -57,6 +57,13 @@ class Attempt:
     enqueued: bool = True
     """False if Volcano's enqueue has refused the job."""
     rolled_back: dict[EntityKey, int] = field(factory=dict)
+    failed_elsewhere: dict[EntityKey, EntityKey] = field(factory=dict)
+    """For each group of ``rolled_back`` that another failure than that of ``group`` has reverted, the failed group."""
+
+    @property
+    def placed_together(self) -> int:
+        """How many pods had a node when ``group`` failed."""
+        return self.placed + sum(count for key, count in self.rolled_back.items() if key not in self.failed_elsewhere)
 
 
 def of_cycle(
@@ -93,7 +100,18 @@ def _of_failed_tree(evaluation: GroupResult, goal: Goal, needed: list[Pod], cate
     placed = {key: sum(each.placed for each in result.pods) for key, result in results.items()}
     attempt.group, attempt.placed = failed.info.key, placed.pop(failed.info.key)
     attempt.rolled_back = {key: count for key, count in placed.items() if count and results[key].ok}
+    beside = (child for group in path for child in group.children if child not in path)
+    attempt.failed_elsewhere = {key: by for child in beside for key, by in _reverted_within(child)}
     return attempt
+
+
+def _reverted_within(result: GroupResult) -> Iterator[tuple[EntityKey, EntityKey]]:
+    """Yield each leaf that a failure inside this subtree has reverted, with the group that failed."""
+    for child in result.children:
+        yield from _reverted_within(child)
+    if not result.ok and (placed := [each.info.pod for child in result.children for each in child.placed()]):
+        failed = _path_to_failed(result, {leaf.key for leaf in result.info.leaves()})[-1]
+        yield from ((pod.group_key, failed.info.key) for pod in placed if pod.group_key is not None)
 
 
 def _on_nodes(path: list[GroupResult]) -> list[Pod]:
