@@ -36,6 +36,7 @@ def export_queue(queue: SchedulingQueue, at_permit: Container[str] = ()) -> Stat
     return {
         "arrivals": queue.arrivals,
         "entities": entities,
+        "backlog": None if queue.waiting.backlog is None else queue.waiting.backlog.export_state(),
         "in_flight": queue.in_flight.export_state(),
         "incomplete": [(leaf, export_pod(info)) for leaf, pods in queue.incomplete.leaves() for info in pods.values()],
     }
@@ -50,6 +51,8 @@ def restore_queue(queue: SchedulingQueue, state: State) -> None:
         _put_back(queue.waiting, entity, Place[name], sort_key)
     for leaf, record in state["incomplete"]:
         queue.incomplete.add(leaf, restore_pod(record))
+    if queue.waiting.backlog is not None and (backlog := state.get("backlog")):
+        queue.waiting.backlog.restore_state(backlog)
 
 
 def _put_back(waiting: WaitingEntities, entity: Entity, place: Place, sort_key: SortKey | None) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Protocol
 
 from gangsched_framework.entity_key import key_of_pod
@@ -17,6 +17,7 @@ from gangsched_framework.status import Code, Status
 from gangsched_queue import views
 from gangsched_queue.accel.suspending import SuspendingEntities
 from gangsched_queue.entities import Entity, QueuedPodGroupInfo
+from gangsched_queue.on_release.edits import Edits
 from gangsched_queue.settings import QueueSettings
 from gangsched_queue.stores.in_flight import InFlight
 from gangsched_queue.stores.incomplete_pods import IncompletePods
@@ -59,6 +60,8 @@ class SchedulingQueue:
         self.nominator = nominator
         self.registrations = Registrations(frameworks)
         self.waiting = SuspendingEntities(forest, frameworks, clock, settings)
+        self.edits = None if self.waiting.backlog is None else Edits(self.waiting.backlog, forest, self.registrations)
+        """Set under ``retry: on-release``. The caller reports each change of a pod or group to it."""
         self.incomplete = IncompletePods()
         self.pending = PendingPods()
         self.in_flight = InFlight()
@@ -218,6 +221,8 @@ class SchedulingQueue:
             return None
         if root == self.last_popped:
             self.pending.add(leaf, info, attempted=False, unchanged=False)
+            if self.waiting.backlog is not None:
+                self.waiting.backlog.edited(root)
             return None
         found = self.waiting.trees.get(root) or self.waiting.find_tree(root)
         if found is None:
@@ -312,6 +317,11 @@ class SchedulingQueue:
         self.waiting.requeue(entity, place.strategy, place)  # a waiting tree may become gated
 
     # --- events and time ----------------------------------------------------------------------------------------------
+
+    def unpause(self) -> None:
+        """Report a change that may send no event. See ``Backlog.pause``."""
+        if self.waiting.backlog is not None:
+            self.waiting.backlog.unpause()
 
     def flush_backoff(self) -> None:
         """Activate every entity whose backoff has expired. Call it every whole second."""
@@ -435,6 +445,17 @@ class SchedulingQueue:
             self.waiting.requeue(entity, IMMEDIATELY)
             return
         self.waiting.requeue_failed(entity, AFTER_BACKOFF, root_status.code is Code.ERROR)
+
+    def nominated_without_victims(self, key: EntityKey, nominations: Mapping[str, str]) -> None:
+        """Under ``retry: on-release``, try a job again if its cycle has given it new nodes. No release will follow.
+
+        ``nominations`` holds the nodes by pod key. Call this before the pods' status shows them.
+        """
+        backlog = self.waiting.backlog
+        if backlog is None or (entity := backlog.get(key)) is None:
+            return
+        if any(nominations.get(pod.key, "") not in ("", pod.status.nominated_node_name) for pod in entity.pods):
+            backlog.retry(key)
 
     def done(self, uid: str) -> None:
         """End a pod's attempt without requeuing it. An unknown UID is ignored. Upstream: ``Done``."""

@@ -60,7 +60,7 @@ class WaitingEntities:
         self._settings = settings
         self.pre_enqueue = (CachedPreEnqueue if settings.pre_enqueue_cache else PreEnqueue)(frameworks, forest)
         fair_order = getattr(sort, "fair_order", None)
-        self.backlog = Backlog(forest, frameworks, settings.lane_tree) if settings.on_release else None
+        self.backlog = Backlog(forest, frameworks, clock, settings.lane_tree) if settings.on_release else None
         """The active queue under ``retry: on-release``."""
         if self.backlog is not None:
             self.active: ReadyEntities = self.backlog
@@ -160,6 +160,7 @@ class WaitingEntities:
             self.requeue(entity, IMMEDIATELY, place)
         elif self.backlog is not None:
             self.backlog.retry(entity.key)
+            self.backlog.unpause()
 
     def _move(self, entity: Entity, origin: Place | None, place: Place) -> None:
         if place is origin:

@@ -60,7 +60,11 @@ class ConservativeBackfill(ReservingBackfill):
         return self._jobs[key].start if key in self._jobs and self._jobs[key].rows else None
 
     def why_held(self, job: Job) -> str:
-        wait = (self.reserved_start(job.key) or 0) - self._handle.clock.time
+        if (start := self.reserved_start(job.key)) is None:
+            return ""
+        wait = start - self._handle.clock.time
+        if wait < 0:
+            return f"{self.name} has reserved nodes for it after a job that runs longer than planned"
         return f"{self.name} has reserved nodes for it in {-(-wait // SECOND):,} s" if wait > 0 else ""
 
     # --- planning -----------------------------------------------------------------------------------------------------

@@ -17,7 +17,7 @@ from gangsched_framework.backfill import JobShape, shape_of_job
 from gangsched_framework.fair_order import FairOrder, Key
 from gangsched_framework.next_step import Anchor, NextStep
 from gangsched_framework.state.hierarchy import Forest
-from gangsched_queue.entities import Entity
+from gangsched_queue.entities import Entity, QueuedPodGroupInfo
 from gangsched_queue.fair.least_request import least_request_of, missing_of
 
 Entry = tuple[Key, int, Entity]
@@ -34,8 +34,8 @@ class Traits(NamedTuple):
     must_try: bool
     """True if the job must be tried even when it is sure to fail.
 
-    The attempt is needed to write the job's first condition, to clear a nomination, or to gate a gang that has lost a
-    pod.
+    The attempt is needed to write the job's first condition, to clear a nomination, or to gate a job that has lost
+    its quorum or was edited.
     """
     may_block: bool
     """True if a Backfill plugin may reserve resources for the job: it has not started, and is not set aside."""
@@ -54,7 +54,8 @@ class Traits(NamedTuple):
         minimum = max(1, missing)
         started = not missing
         request = () if fair is None else least_request_of(entity, forest, fair.accounts, whole_minimum=True)
-        new = not entity.unschedulable_count or entity.consecutive_errors > 0 or minimum > len(pods)
+        lacks_quorum = minimum > len(pods) or (isinstance(entity, QueuedPodGroupInfo) and not forest.ready(entity.key))
+        new = not entity.unschedulable_count or entity.consecutive_errors > 0 or lacks_quorum
         return Traits(
             shape_of_job(entity.key, pods, missing, entity.priority, forest),
             "" if fair is None else fair.tenant_of(entity),

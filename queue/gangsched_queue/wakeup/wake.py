@@ -82,6 +82,7 @@ class Waker:
         in_flight.record(event, old, new)
 
     def _notify_backlog(self, backlog: Backlog, event: ClusterEvent, subject: EventObject) -> None:
+        backlog.unpause()
         if event.resource in _GROUPS:
             return  # ignore group events: a failed attempt writes its group's status, which would cause a retry
         if (root := self._tree_of(subject)) and (tree := backlog.get(root)):

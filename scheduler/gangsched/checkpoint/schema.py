@@ -79,7 +79,12 @@ STATE = _keys(
     "config settings kinds",
     core=_keys(
         "time cycles skipped_retries next_start speeds outbox",
-        queue=_keys("arrivals in_flight", entities=[(_ENTITY, None, None)], incomplete=[(None, _QUEUED_POD)]),
+        queue=_keys(
+            "arrivals in_flight",
+            entities=[(_ENTITY, None, None)],
+            incomplete=[(None, _QUEUED_POD)],
+            backlog=_keys("paused_at edited"),
+        ),
         permits=_keys(
             "verdicts to_activate refusal",
             waiting=[(_QUEUED_POD, None, None, None, None)],

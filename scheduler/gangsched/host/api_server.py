@@ -695,6 +695,7 @@ class ApiServer:
         if self.lifecycle.is_busy:
             return
         self.requests += 1
+        self._core.queue.unpause()
         self.admission.retry_refused()  # a manifest may have changed a rule without changing an object
         self.lifecycle.has_work = True
         self.lifecycle.reconcile()

@@ -61,6 +61,7 @@ class EventHandlers:
 
     def add(self, obj: ClusterObject) -> None:
         """Add or update an object that is not a pod."""
+        self.queue.unpause()
         if isinstance(obj, PodGroup | CompositePodGroup):
             self._set_group(obj)
         elif isinstance(obj, Node):
@@ -72,7 +73,10 @@ class EventHandlers:
         elif isinstance(obj, Stored):
             self._set_stored(obj, obj)
         else:
-            self._store(obj)[_store_key(obj)] = obj
+            store, key = self._store(obj), _store_key(obj)
+            old, store[key] = store.get(key), obj
+            if old is not None and old != obj:
+                self._changed_without_event()
 
     def _set_node(self, node: Node) -> None:
         old = self.world.node(node.name)
@@ -105,6 +109,8 @@ class EventHandlers:
             self.world.forest.delete_group(known.key)
             self._regroup(known.key)
             self.queue.delete_group(known.key, root)
+            if self.queue.edits is not None:
+                self.queue.edits.group_changed(known.key, root)
         elif isinstance(known, Queue):
             self.world.set_queue(known.name, None)
             self.queue.move_all(_QUEUE_DELETE, None, None)
@@ -112,6 +118,8 @@ class EventHandlers:
             self._set_stored(known, None)
         else:
             del self._store(known)[_store_key(known)]
+            if not isinstance(known, SelectorOwner):  # it goes with its pods
+                self._changed_without_event()
 
     def _regroup(self, key: EntityKey) -> None:
         """Recount a changed group's pods. If they moved to another Queue, parked plain pods may now fit their quota."""
@@ -155,6 +163,8 @@ class EventHandlers:
             forest.add_group(new)
             self._regroup(new.key)
             self.queue.add_group(new)
+            if self.queue.edits is not None:
+                self.queue.edits.group_changed(new.key, forest.root(new.key))
             self.queue.move_all(_POD_GROUP_ADD if isinstance(new, PodGroup) else _COMPOSITE_ADD, None, new)
             return
         forest.update_group(new)
@@ -176,7 +186,10 @@ class EventHandlers:
     def _group_updated(self, old: Group, new: Group, status_only: bool = False) -> None:
         self.queue.update_group(new, status_only)
         # A changed CompositePodGroup is an event too (v1.37.2 sends none)
-        self.queue.move_all(_POD_GROUP_UPDATE if isinstance(new, PodGroup) else _COMPOSITE_UPDATE, old, new)
+        event = _POD_GROUP_UPDATE if isinstance(new, PodGroup) else _COMPOSITE_UPDATE
+        self.queue.move_all(event, old, new)
+        if not status_only and self.queue.edits is not None:
+            self.queue.edits.group_updated(old, new, event)
 
     # --- pods -------------------------------------------------------------------------------------------------------
 
@@ -226,6 +239,8 @@ class EventHandlers:
                 self.queue.move_all(event, old, new)
             if new.deleting and not old.deleting:
                 self._shares_moved()
+            elif self.queue.edits is not None:
+                self.queue.edits.pod_updated(old, new)
         elif new.node_name:
             assumed = self.world.update_pod(old, new)  # an assumed pod has already left the queue
             if not assumed and self._responsible(old):
@@ -259,6 +274,8 @@ class EventHandlers:
         if new.scheduler_name not in self.profiles:
             return
         self.queue.update(old, new, status_only)
+        if not status_only and self.queue.edits is not None:
+            self.queue.edits.pod_updated(old, new)
         nominated = old.status.nominated_node_name
         if nominated and nominated != new.status.nominated_node_name:
             # The old nomination kept pods of the same or a lower priority off its node.
@@ -281,6 +298,8 @@ class EventHandlers:
         if self._responsible(pod):
             self.queue.delete(pod)
         self.world.delete_pod(pod)
+        if self.queue.edits is not None and pod.uid in self.queue.in_flight:  # its job's cycle still counts on it
+            self.queue.edits.pod_changed(pod)
         self._shares_moved()
         if self._responsible(pod) and pod.status.nominated_node_name:
             self.queue.move_all(_POD_DELETE, pod, None, _at_most(self.world.forest.nomination_priority(pod)))
@@ -324,6 +343,11 @@ class EventHandlers:
             listener(old, new)
 
     # --- objects without events -------------------------------------------------------------------------------------
+
+    def _changed_without_event(self) -> None:
+        """Retry every job under ``retry: on-release``. Upstream leaves a Namespace's new label to its timers."""
+        if (backlog := self.queue.waiting.backlog) is not None:
+            backlog.release()
 
     def _store(self, obj: ClusterObject) -> dict[str, ClusterObject]:
         world = self.world

@@ -96,7 +96,10 @@ class PodCycle:
             preemptor = Preemptor(pod.entity_key, pod.uid, pod.scheduler_name, result.reclaims_for)
             context.committer.evict(result.victims, preemptor, nominate or "")
             context.committer.clear_nominations(result.cleared)
-        return context.submitter.fail(self.entity, Failure(status, nominate, fit_error))
+        refused = context.submitter.fail(self.entity, Failure(status, nominate, fit_error))
+        if nominate and result is not None and not result.victims:
+            context.queue.nominated_without_victims(pod.entity_key, {pod.key: nominate})
+        return refused
 
     def _without_nodes(self) -> FitError | None:
         """If every pool is at zero, the pod waits for a node with room.

@@ -91,6 +91,9 @@ class Driver:
     def _begin_instant(self, time: int, events: Callable[[], object] | None) -> None:
         engine = self._engine
         engine.lifecycle.reconcile()
+        backlog = engine.core.queue.waiting.backlog
+        if backlog is not None and backlog.is_paused_at(time) and engine.next_due() == time:
+            backlog.unpause()
         engine.core.jump(max(time, engine.core.clock.time))  # a callback may have advanced the clock
         self.report_skipped()
         engine.api_server.end_due_work()
@@ -189,7 +192,7 @@ class Driver:
             engine.core.retries.try_every_pod()
             tried.count_present_waits(waiting)
         while len(reports) != max_cycles:
-            head = engine.core.peek()
+            head = self._peek()
             if head is None or (head in tried and head not in in_front and not self._needs_no_pop(head)):
                 if head is not None:  # this entity is retried whenever a timer fires, so no timer may be skipped
                     engine.core.queue.resume_all()
@@ -224,6 +227,14 @@ class Driver:
                 tried.add(report.entity)
             tried.note_waits(report, waiting)
         return False
+
+    def _peek(self) -> EntityKey | None:
+        """Return the key of the next job. If there is none, pause the backlog, as a step without a job does."""
+        core = self._engine.core
+        head = core.peek()
+        if head is None and (backlog := core.queue.waiting.backlog) is not None:
+            backlog.pause()
+        return head
 
     def _needs_no_pop(self, head: EntityKey) -> bool:
         """Whether the next step is a session or the end of a wait at Permit. Neither repeats an earlier attempt."""
