@@ -58,7 +58,7 @@ def test_an_example_on_one_node(policy, size, users, expected, is_elastic):
 
 @pytest.mark.parametrize(
     "a, b, expected",
-    [((1, 10), (1, 1), [48, 144]), in_ci((2, 4), (1, 3), [48, 96]), in_ci((1, 7), (1, 4), [51, 90])],
+    [in_ci((1, 10), (1, 1), [48, 144]), ((2, 4), (1, 3), [48, 96]), in_ci((1, 7), (1, 4), [51, 90])],
 )
 def test_the_experiment_on_48_nodes_with_elastic_gangs(a, b, expected):
     """Tasks cannot be divided among nodes, so the result may differ from that of one large node."""
