@@ -9,6 +9,9 @@ from attrs import evolve
 
 from gangsched import replay_trace
 from gangsched_framework.group_domains import domain_of, split_by_domain
+from gangsched_framework.next_step import Anchor
+from gangsched_framework.objects import DEFAULT_SCHEDULER
+from gangsched_plugins.common.free_space import FreeSpace
 from tests.plugins.queue_sort.elastic import composite, gang, node, play, queue
 from tests.plugins.reclaim.borrowers import evicted, reclaim, running
 
@@ -40,6 +43,15 @@ def growing_after_a_release(labels):
     engine.finish("other")
     engine.run()
     assert engine.bindings["default/j-2"] == "n2"
+
+
+def counting_space(labels):
+    job = running(gang("j", "default", 2, 2, True, gpu=8), "n1", "n2")
+    engine, _ = play([*nodes(labels, None, "a", "a"), *job])
+    space = FreeSpace(engine.core.frameworks[DEFAULT_SCHEDULER]._handle, DEFAULT_SCHEDULER)
+    space.refresh()
+    assert [each.tolist() for each in space.domains("rack")] == [[0, 1, 1], [False, True]]
+    assert space.count(space.free).is_in_one_domain(Anchor(job[0].key, "rack", 2))
 
 
 def reclaiming(labels):
@@ -77,6 +89,7 @@ def counting_causes(labels):
 STORIES = (
     placing,
     growing_after_a_release,
+    counting_space,
     reclaiming,
     explaining,
     explaining_a_tied_gang,
@@ -85,6 +98,7 @@ STORIES = (
 )
 
 
+@pytest.mark.quick(every=1)
 @pytest.mark.parametrize("story", STORIES)
 def test_every_place_follows_a_change_of_the_rule(story, monkeypatch):
     expected = story(plain_labels)
