@@ -16,6 +16,7 @@ from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.nodes import broken_rules, requests_of
 from gangsched.why.state.taints import is_passing
 from gangsched.why.wording import counted, listed, per_unit
+from gangsched_framework.equal_specs import with_shared_specs
 from gangsched_framework.objects import Node, Pod, Taint
 from gangsched_framework.quantity import UNIT, parse_quantity
 from gangsched_framework.resources import PODS, Resources
@@ -123,7 +124,7 @@ class Launch:
 
     def _without_events(self) -> Autoscaling | None:
         """The input has no events of the job, so look for unfinished claims that would hold its pods."""
-        left = self._demand.left
+        left = with_shared_specs(self._demand.left)
         claims = self._claims.unfinished.items() if len({pod.spec for pod in left}) == 1 else ()
         room = {name: slots for name, claim in claims if (slots := _slots(claim, left[0]))}
         sound = [name for name in room if not self._fault(name)]
