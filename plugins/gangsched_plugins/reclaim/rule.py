@@ -13,7 +13,7 @@ borrow, each raises the worst-off queue that it touches, and leaves the others a
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from math import inf
 from typing import NamedTuple
@@ -217,6 +217,22 @@ class ReclaimRight:
             if not (self._may_lose(each, loss) and self._keeps_guarantee(each, loss.total)):
                 return None
         return more
+
+    def limiting_losses(self, losses: Losses, tenants: Iterable[str], most: Vector) -> Losses:
+        """Return those losses that may forbid further victims of the tenants, which request ``most`` at most in all.
+
+        The other queues stay above their shares and guarantees, so ``with_loss`` treats them as if they had lost none.
+        """
+        limiting = {}
+        for each in (queue for tenant in tenants for queue in self.reclaimees.get(tenant, ())):
+            name = each.queue.name
+            if name in losses:
+                lost = plus(losses[name].total, most)
+                margins = self._drawn_on(name, lost)
+                is_within_margins = all(lost[margin.at] <= min(margin.before_last, margin.most) for margin in margins)
+                if not (is_within_margins and self._keeps_guarantee(each, lost)):
+                    limiting[name] = losses[name]
+        return limiting
 
     def crosses(self, losses: Losses) -> bool:
         """Return whether these losses take a queue below its share."""
