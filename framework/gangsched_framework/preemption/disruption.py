@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
+from itertools import groupby
+from weakref import WeakKeyDictionary
 
 from gangsched_framework.matching.label_index import SelectorIndex, requirements_of
 from gangsched_framework.matching.selectors import LabelMatcher, SelectorError, compile_label_selector
 from gangsched_framework.objects import Pod, PodDisruptionBudget
 from gangsched_framework.preemption.units import Unit
+
+_Runs = list[tuple[tuple[int, ...], int]]
+"""For each run of consecutive pods that the same budgets select: the numbers of those budgets, and its length."""
 
 
 class Budgets:
@@ -22,6 +27,7 @@ class Budgets:
         self._strict = strict
         self._budgets: list[tuple[LabelMatcher, PodDisruptionBudget]] = []
         self._index: SelectorIndex[int] = SelectorIndex()
+        self._runs: WeakKeyDictionary[Unit, _Runs] = WeakKeyDictionary()
         for budget in budgets:
             try:
                 matcher = compile_label_selector(budget.selector)
@@ -40,8 +46,7 @@ class Budgets:
         """The disruptions that the budgets allow once these units are evicted, for ``split``."""
         left: dict[int, int] = {}
         for unit in units if self._budgets else ():
-            for pod, _ in unit.pods:
-                self._draw(pod, left)
+            self._draw(unit, left)
         return left
 
     def split(self, units: Sequence[Unit], left: dict[int, int] | None = None) -> tuple[dict[Unit, int], list[Unit]]:
@@ -55,7 +60,7 @@ class Budgets:
         violating: dict[Unit, int] = {}
         others: list[Unit] = []
         for unit in units:
-            count = sum(self._draw(pod, left) for pod, _ in unit.pods)
+            count = self._draw(unit, left)
             if count:
                 violating[unit] = count
             else:
@@ -66,13 +71,28 @@ class Budgets:
         """Yield the budgets that evicting the pod draws on."""
         return (self._budgets[i][1] for i in self._selecting(pod))
 
-    def _draw(self, pod: Pod, left: dict[int, int]) -> bool:
-        """Take one disruption from each budget that selects the pod. True at the first budget that has none left."""
-        for i in self._selecting(pod):
-            left[i] = left.get(i, self._budgets[i][1].disruptions_allowed) - 1
-            if left[i] < 0:
-                return True
-        return False
+    def _draw(self, unit: Unit, left: dict[int, int]) -> int:
+        """Take the unit's disruptions from ``left``, and return how many of its pods violate a budget.
+
+        Each pod takes one from each budget that selects it, and stops at the first budget that has none left.
+        """
+        violating = 0
+        for numbers, count in self._runs_of(unit):
+            passing = count
+            for i in numbers:
+                allowed = left.get(i, self._budgets[i][1].disruptions_allowed)
+                left[i] = allowed - passing
+                passing = min(passing, max(allowed, 0))
+            violating += count - passing
+        return violating
+
+    def _runs_of(self, unit: Unit) -> _Runs:
+        if len(unit.pods) == 1:
+            return [(tuple(self._selecting(unit.pods[0][0])), 1)]
+        if unit not in self._runs:  # a gang is a victim on each of its nodes
+            selected = (tuple(self._selecting(pod)) for pod, _ in unit.pods)
+            self._runs[unit] = [(numbers, len(list(run))) for numbers, run in groupby(selected)]
+        return self._runs[unit]
 
     def _selecting(self, pod: Pod) -> Iterator[int]:
         """A budget ignores a pod that it lists as disrupted, and, as in Kubernetes 1.37, a pod without labels."""

@@ -8,10 +8,10 @@ from typing import Protocol
 
 from gangsched_framework.handle import Handle
 from gangsched_framework.interface import PodGroupPostFilterResult
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import POD, Pod
 from gangsched_framework.preemption.candidates import Candidate
 from gangsched_framework.preemption.disruption import compile_budgets
-from gangsched_framework.preemption.units import Unit, pods_of
+from gangsched_framework.preemption.units import Unit
 
 NOT_CACHED = PodGroupPostFilterResult({})
 """The result to return with a guard's refusal. It prevents caching the failure, as the guard's answer may change."""
@@ -40,12 +40,18 @@ class VictimRules:
         self._handle = handle
         self.protected = guard.protected()
         self._surplus: dict[str, int] = {}
+        # A gang that is evicted whole is a victim on each of its nodes, so these keep what was read from its pods.
+        self._spared: dict[Unit, bool] = {}
+        self._termination_ranks: dict[Unit, int] = {}
+        self._whole_gangs: dict[Unit, set[tuple[int, str]]] = {}
 
     def allowed(self, units: Iterable[Unit]) -> list[Unit]:
-        def spared(pod: Pod) -> bool:
-            return pod.uid in self.protected or _MIRROR in pod.annotations
+        return [unit for unit in units if not self._is_spared(unit)]
 
-        return [unit for unit in units if not any(spared(pod) for pod, _ in unit.pods)]
+    def _is_spared(self, unit: Unit) -> bool:
+        if unit not in self._spared:
+            self._spared[unit] = any(pod.uid in self.protected or _MIRROR in pod.annotations for pod, _ in unit.pods)
+        return self._spared[unit]
 
     def cheapest_first(self, units: Sequence[Unit]) -> list[Unit]:
         """The units of one gang stay together, and so do those of one node. A node with fewer of them goes first."""
@@ -56,7 +62,7 @@ class VictimRules:
         def cost(unit: Unit) -> tuple[object, ...]:
             row = unit.pods[0][1].row
             return (
-                self._termination_rank([unit]),
+                self._termination_rank(unit),
                 unit in violating,
                 unit.priority,
                 gangs.get(unit, ()),
@@ -72,14 +78,25 @@ class VictimRules:
     def rank(self, candidate: Candidate) -> tuple[int, ...]:
         violations, priority, *rest = candidate.rank
         taken = Counter[str]()
-        sizes = {root: size for size, root in sorted(self._gang(pod, taken) for pod in pods_of(candidate.victims))}
-        broken = sum(sizes.values())
-        return self._termination_rank(candidate.victims), violations, priority, broken, *rest
+        costs = sorted(cost for unit in candidate.victims for cost in self._gangs(unit, taken))
+        broken = sum({root: size for size, root in costs}.values())
+        return max(map(self._termination_rank, candidate.victims)), violations, priority, broken, *rest
 
-    def _termination_rank(self, units: Sequence[Unit]) -> int:
-        """0 if all their pods are terminating, 1 if one runs, 2 if one is stuck terminating."""
-        deadlines, now = (pod.deletion_timestamp for pod in pods_of(units)), self._handle.clock.time
-        return max(1 if deadline is None else 2 * (now > deadline + _OVERDUE) for deadline in deadlines)
+    def _termination_rank(self, unit: Unit) -> int:
+        """0 if all its pods are terminating, 1 if one runs, 2 if one is stuck terminating."""
+        if unit not in self._termination_ranks:
+            deadlines, now = (pod.deletion_timestamp for pod, _ in unit.pods), self._handle.clock.time
+            ranks = (1 if deadline is None else 2 * (now > deadline + _OVERDUE) for deadline in deadlines)
+            self._termination_ranks[unit] = max(ranks)
+        return self._termination_ranks[unit]
+
+    def _gangs(self, unit: Unit, taken: Counter[str]) -> set[tuple[int, str]]:
+        """Return the distinct results of ``_gang`` for the unit's pods."""
+        if unit.key.kind == POD:
+            return {self._gang(unit.pods[0][0], taken)}
+        if unit not in self._whole_gangs:  # no other victim draws on the surplus of its groups
+            self._whole_gangs[unit] = {self._gang(pod, taken) for pod, _ in unit.pods}
+        return self._whole_gangs[unit]
 
     def _gang(self, pod: Pod, taken: Counter[str]) -> tuple[int, str]:
         """The cost of evicting a pod from its gang: the gang's minimum, and its root.

@@ -86,4 +86,4 @@ def awaits_victim(node: NodeInfo, priority: int, finder: UnitFinder, custom: Cus
 
 
 def _public(unit: Unit) -> PreemptionUnit:
-    return PreemptionUnit(unit.key, unit.priority, tuple([pod for pod, _ in unit.pods]))
+    return PreemptionUnit(unit.key, unit.priority, unit.members)
