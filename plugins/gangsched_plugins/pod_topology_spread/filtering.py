@@ -2,48 +2,61 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 from attrs import define
 
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.state.node_info import NodeInfo
+from gangsched_plugins.common.kept_counts import SharedCounts
 from gangsched_plugins.pod_topology_spread.constraints import Constraint, NodeInclusion, has_keys
 
 
+@define(eq=False)
 class DomainCounts:
     """Pods per domain value of one constraint."""
 
-    __slots__ = ("_minimum", "counts")
+    counts: SharedCounts[str]
+    _domains: int
+    _domains_by_count: dict[int, int]
+    """How many domains have each count, so that finding the minimum visits no domain."""
+    _minimum: int | None = None
 
-    def __init__(self, counts: dict[str, int]) -> None:
-        self.counts = counts
-        self._minimum: int | None = None
+    @classmethod
+    def of(cls, counts: dict[str, int]) -> DomainCounts:
+        return cls(SharedCounts(counts), len(counts), dict(Counter(counts.values())))
 
     def add(self, domain: str, amount: int) -> None:
         """Change the count of a domain, and create the domain if it is new."""
-        self.counts[domain] = self.counts.get(domain, 0) + amount
+        old, by_count = self.counts.get(domain), self._domains_by_count
+        if domain not in self.counts:
+            self._domains += 1
+        elif by_count[old] > 1:
+            by_count[old] -= 1
+        else:
+            del by_count[old]
+        self.counts.set(domain, old + amount)
+        by_count[old + amount] = by_count.get(old + amount, 0) + 1
         self._minimum = None
 
     def minimum(self, min_domains: int) -> int:
         """The smallest count, 0 while there are fewer than ``min_domains`` domains."""
-        if len(self.counts) < min_domains:
+        if self._domains < min_domains:
             return 0
         if self._minimum is None:
-            self._minimum = min(self.counts.values())
+            self._minimum = min(self._domains_by_count)
         return self._minimum
 
     def copy(self) -> DomainCounts:
-        copy = DomainCounts(self.counts.copy())
-        copy._minimum = self._minimum
-        return copy
+        return DomainCounts(self.counts.copy(), self._domains, self._domains_by_count.copy(), self._minimum)
 
 
 @define(eq=False)
 class FilterState:
     """What PreFilter stores for Filter: the incoming pod's hard constraints, and the counts of each."""
 
-    pod: Pod
+    namespace: str
     constraints: tuple[Constraint, ...]
     inclusion: NodeInclusion
     counts: list[DomainCounts]
@@ -76,20 +89,27 @@ class FilterState:
                 if unlimited or inclusion.admits(constraint, node.node):
                     domains[value] = domains.get(value, 0) + column[row]
         own = tuple(int(constraint.matcher.matches(pod.labels)) for constraint in constraints)
-        return cls(pod, constraints, inclusion, [DomainCounts(domains) for domains in counts], own)
+        return cls(pod.namespace, constraints, inclusion, [DomainCounts.of(domains) for domains in counts], own)
 
     def clone(self) -> FilterState:
         counts = [domains.copy() for domains in self.counts]
-        return FilterState(self.pod, self.constraints, self.inclusion, counts, self.own)
+        return FilterState(self.namespace, self.constraints, self.inclusion, counts, self.own)
 
-    def change(self, other: Pod, node: Node, amount: int) -> None:
+    def follow(self, other: Pod, node: NodeInfo, amount: int) -> None:
+        """Update the counts to what ``of`` would find after a pod has arrived on a node (+1) or left it (−1)."""
+        if other.deletion_timestamp is None:
+            self.change(other, node.node, amount, empty_selects=False)
+
+    def change(self, other: Pod, node: Node, amount: int, *, empty_selects: bool = True) -> None:
         """Update the counts for a pod that is added to (+1) or removed from (−1) a node.
 
-        Terminating pods and the selector ``{}`` count here, unlike in ``of``.
+        Unlike in ``of``, terminating pods count here. With ``empty_selects``, so does the selector ``{}``.
         """
-        if other.namespace != self.pod.namespace or not has_keys(self.constraints, node.labels):
+        if other.namespace != self.namespace or not has_keys(self.constraints, node.labels):
             return
         for constraint, domains in zip(self.constraints, self.counts, strict=True):
+            if constraint.matcher.everything and not empty_selects:
+                continue
             if constraint.matcher.matches(other.labels) and self.inclusion.admits(constraint, node):
                 domains.add(node.labels[constraint.key], amount)
 
@@ -100,7 +120,7 @@ class FilterState:
             domain = labels.get(constraint.key)
             if domain is None:
                 return "missing"
-            skew = domains.counts.get(domain, 0) + own - domains.minimum(constraint.min_domains)
+            skew = domains.counts.get(domain) + own - domains.minimum(constraint.min_domains)
             if skew > constraint.max_skew:
                 return "skew"
         return None

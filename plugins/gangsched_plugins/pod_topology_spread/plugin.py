@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 
 from gangsched_framework.columns import SILENT, Columns
@@ -15,6 +15,7 @@ from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import SKIP, Status, error, unresolvable, unschedulable
 from gangsched_plugins import names
+from gangsched_plugins.common.kept_counts import KeptCounts
 from gangsched_plugins.common.tolerations import comparison_operators
 from gangsched_plugins.pod_topology_spread import hints
 from gangsched_plugins.pod_topology_spread.columnar import SpreadSums, filter_column, score_column
@@ -54,6 +55,7 @@ class PodTopologySpread:
         self._comparison = comparison_operators(handle.feature_gates)
         self._system = args.get("defaultingType", "System") == "System"
         self._counts = MatchCounts()
+        self._kept: KeptCounts[FilterState] = KeptCounts()
         self._sums = SpreadSums()
         self._owners = OwnerIndex(handle)
         self._defaults = SYSTEM_DEFAULTS if self._system else parse_defaults(args)
@@ -84,9 +86,22 @@ class PodTopologySpread:
             return None, error(f"get constraints from pod: obtaining pod's hard topology spread constraints: {problem}")
         if not constraints:
             return None, SKIP
-        inclusion = NodeInclusion(pod, self._comparison)
-        state.write(_FILTER, FilterState.of(pod, constraints, inclusion, nodes, self._columns(pod, constraints)))
+        state.write(_FILTER, self._filter_state(pod, constraints, nodes))
         return None, None
+
+    def _filter_state(self, pod: Pod, constraints: tuple[Constraint, ...], nodes: Sequence[NodeInfo]) -> FilterState:
+        """Return the pod's counts. They start from those of an earlier pod with equal constraints and nodes."""
+        table, spec = self._handle.snapshot.table, pod.spec
+
+        def count() -> FilterState:
+            inclusion = NodeInclusion(pod, self._comparison)
+            return FilterState.of(pod, constraints, inclusion, nodes, self._columns(pod, constraints))
+
+        if self._handle.oracle or nodes is not table.infos:
+            return count()
+        meanings = [constraint.meaning(pod) for constraint in constraints]
+        kind = (pod.namespace, meanings, spec.node_selector, spec.node_affinity, spec.tolerations)
+        return self._kept.current(table, kind, count, FilterState.follow).clone()
 
     def add_pod(self, state: CycleState, pod: Pod, other: Pod, node: NodeInfo) -> Status | None:
         """Add ``other`` to the counts."""
@@ -102,6 +117,20 @@ class PodTopologySpread:
         """Refuse a node without a key (unresolvable), or one whose domain would be ahead by more than ``maxSkew``."""
         violation = self._read(state).violation(node)
         return None if violation is None else _VERDICTS[violation]
+
+    def far_reaching(self, states: Sequence[CycleState]) -> Callable[[Pod], bool]:
+        """Return a test of whether a hard constraint of one of these pods counts another pod."""
+        # The members of a gang mostly have equal selectors. Each is kept once, so a test does not grow with the gang.
+        selectors = {
+            (data.namespace, each.matcher.equal, each.matcher.tests): (data.namespace, each.matcher)
+            for data in map(self._read, states)
+            for each in data.constraints
+        }
+
+        def is_counted(other: Pod) -> bool:
+            return any(other.namespace == name and each.matches(other.labels) for name, each in selectors.values())
+
+        return is_counted
 
     def _read(self, state: CycleState) -> FilterState:
         data = state.read(_FILTER)
