@@ -273,6 +273,15 @@ OF_KARPENTER = {
     ),
     "no events, one claim for two pods": ([*SYSTEM, *gang(2), node_claim()], None),
     "no events, one large claim": ([*SYSTEM, *gang(2), node_claim(gpus=16)], launching()),
+    "no events, pods that differ only in a token's volume": (
+        [
+            *SYSTEM,
+            *gang(2)[:2],
+            waiting("g-1", volumes=[{"name": "token-x7k2p", "projected": {}}], schedulingGroup={"podGroupName": "g"}),
+            node_claim(gpus=16),
+        ],
+        launching(),
+    ),
     "no events, two claims": (
         [*SYSTEM, *gang(2), node_claim("gpu-a"), node_claim("gpu-b"), node_claim("gpu-c", conditions=UNLAUNCHED)],
         launching("gpu-a, gpu-b", "2 nodes"),
