@@ -7,7 +7,9 @@ each note into the line of text that users and programs receive.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Literal, Self
 
 from attrs import evolve, frozen
@@ -95,3 +97,17 @@ class NoteLog:
     def warnings(self) -> list[str]:
         """The text of each warning so far."""
         return warnings_in(self._written)
+
+
+logs_warnings = ContextVar("logs_warnings", default=True)
+"""Whether an engine sends its warnings to the logger ``gangsched``."""
+
+
+@contextmanager
+def without_logged_warnings() -> Iterator[None]:
+    """Let no engine log inside the block. It is for code that reports the warnings itself, or only tries things out."""
+    token = logs_warnings.set(False)
+    try:
+        yield
+    finally:
+        logs_warnings.reset(token)

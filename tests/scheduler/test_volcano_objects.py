@@ -3,7 +3,7 @@
 import pytest
 
 from gangsched import Engine
-from gangsched.why.input_notes import unheeded_groups, unheeded_queues
+from gangsched.host.unheeded.check import unheeded_by_jobs
 from gangsched_framework.testing import make_pod
 
 
@@ -108,13 +108,16 @@ def test_nobody_is_evicted_for_a_job_above_the_capability():
         (
             (),
             [
-                "Queue/team: the queue is not honoured, because profile volcano has no fair sharing;"
-                " enable Proportion at queueSort"
+                "Queue/team: spec.capability is not honoured, because profile volcano has no fair sharing,"
+                ' and so reads no queues; use policy="proportion" or --policy proportion'
             ],
         ),
         (
             ("DRF",),
-            ["Queue/team: spec.capability is not honoured, because profile volcano lacks Proportion or Capacity"],
+            [
+                "Queue/team: spec.capability is not honoured, because profile volcano lacks Proportion or Capacity;"
+                ' use policy="proportion" or --policy proportion'
+            ],
         ),
         (("Proportion",), []),
     ],
@@ -122,7 +125,7 @@ def test_nobody_is_evicted_for_a_job_above_the_capability():
 def test_a_queue_that_the_profile_ignores_is_named(sort, want):
     engine = engine_with(4, sort=sort)
     manifests = [queue("team", capability={"cpu": 1}), one_pod("j", "team", False)]
-    assert list(unheeded_queues(engine, [obj for each in manifests for obj in engine.decoder.decode(each)])) == want
+    assert unheeded_by_jobs(engine, [obj for each in manifests for obj in engine.decoder.decode(each)]) == want
 
 
 @pytest.mark.parametrize(
@@ -138,5 +141,5 @@ def test_a_field_of_a_pod_group_that_a_kube_profile_ignores_is_named(spec, want)
     group = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "PodGroup", "metadata": {"name": "g"}}
     member = make_pod("p").in_group("g").scheduler("volcano").obj()
     objects = [*engine.decoder.decode({**group, "spec": {"minMember": 1, **spec}}), member]
-    notes = [*unheeded_queues(engine, objects), *unheeded_groups(engine, objects)]
+    notes = unheeded_by_jobs(engine, objects)
     assert notes == [f"PodGroup/g: {words} by the kube profile volcano" for words in want]

@@ -48,7 +48,8 @@ class Distortions:
         if not self._is_contended():
             return list(filter(None, [self._noted]))
         self._handle.snapshot.table.settle()
-        waiting = [pod for pod in pods if self._handle.accounts.is_placed(pod.key) is False]
+        accounts = self._handle.accounts
+        waiting = [pod for pod in pods if not pod.node_name and accounts.is_placed(pod.key) is False]
         if not self.checks_sizes:
             gated = {self._handle.accounts.job_of(pod.key) for pod in waiting if pod.scheduling_gates}
             waiting = [pod for pod in waiting if self._handle.accounts.job_of(pod.key) in gated]
@@ -102,8 +103,9 @@ def _why_unusable(handle: Handle, node: NodeInfo) -> str:
 def _unusable_demand(handle: Handle, waiting: Sequence[Pod], any_size: bool) -> Iterator[str]:
     """Yield a warning for each queue that gets a share for waiting pods that cannot be placed."""
     by_job: dict[JobAccount, list[Pod]] = {}
+    accounts = handle.accounts
     for pod in waiting:
-        if (job := handle.accounts.job_of(pod.key)) is not None and job.tenant.queue is not None:
+        if (job := accounts.job_of(pod.key)) is not None and job.tenant.queue is not None:
             by_job.setdefault(job, []).append(pod)
     spaces: dict[str, FreeSpace] = {}
     reasons: dict[str, str] = {}

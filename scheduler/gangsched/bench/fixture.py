@@ -27,6 +27,7 @@ from gangsched.bench.workload import Workload
 from gangsched.config.plugin_loading import plugin_sources
 from gangsched.gc_tuning import calm_collector
 from gangsched.host.server.sources import flat
+from gangsched.notes import without_logged_warnings
 from gangsched_framework.durations import SECOND, time_argument
 from gangsched_framework.errors import GangschedError, GangschedWarning
 
@@ -142,7 +143,8 @@ def _fork(start: Engine, timer: PluginTimer | None) -> Engine:
 
 
 def _store_times_by_plugin(benchmark: Any, new_trial: Callable[..., Trial], limit: float) -> None:
-    rows, complete = measure_plugins(new_trial, limit)
+    with without_logged_warnings():
+        rows, complete = measure_plugins(new_trial, limit)
     benchmark.extra_info["plugins"] = [row.document() for row in rows]
     if not complete:
         warnings.warn(
@@ -166,7 +168,7 @@ def benchmark_trials(
     ``on_timed`` receives those rounds, unless timing is disabled or one of them has tried no pod.
     """
     outcomes: list[Outcome] = []
-    with ExitStack() as collector:
+    with without_logged_warnings(), ExitStack() as collector:
 
         def setup() -> tuple[tuple[Trial], dict[str, Any]]:
             collector.close()

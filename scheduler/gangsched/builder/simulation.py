@@ -14,6 +14,7 @@ from gangsched.engine.model.report import SESSION, CycleReport
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.reading.expansion import Identity, identity_of
 from gangsched.manifests.workloads.built_in import BUILT_IN
+from gangsched.notes import without_logged_warnings
 from gangsched_framework.errors import InputError
 from gangsched_framework.infos import PoppedEntity
 from gangsched_framework.objects import ClusterObject
@@ -50,6 +51,10 @@ class Simulation(Engine):
     def _added_attributes(self) -> State:
         """A fork shares the time limit, and has no scenario or observer."""
         return {"_started": self._started}
+
+    def run(self, max_cycles: int | None = None) -> list[CycleReport]:
+        with without_logged_warnings():  # the page shows them, and not the server's terminal
+            return super().run(max_cycles)
 
     def play(self, stages: int | None = None) -> Self:
         """Play all stages, or only the first few."""

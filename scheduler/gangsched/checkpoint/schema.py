@@ -113,7 +113,7 @@ STATE = _keys(
     job_ends=_keys("ttls keeps_run_times"),
     deadlines=_keys("timers overdue starts changed children expiries watches_pods is_paused"),
     lifecycle=_keys(
-        "quotas routing grace grove declares_queues entry_order",
+        "quotas routing grace grove declares_queues entry_order statements",
         victims=_keys(
             "returning jobs_may_fail count failed leaving gone suspended evictions"
             " restarted explanations caveats timeouts removals"

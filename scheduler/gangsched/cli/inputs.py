@@ -9,6 +9,7 @@ import click
 from gangsched.api import Engine
 from gangsched.cli.progress import Progress
 from gangsched.host.dropped_keys import dropped_for_plugins
+from gangsched.host.unheeded.check import unheeded_input
 from gangsched.manifests import read_files
 from gangsched.manifests.dumps.dropped import dropped_keys
 from gangsched.manifests.dumps.observations import OBSERVED_KINDS
@@ -16,12 +17,7 @@ from gangsched.manifests.reading.context import OperatorGangs
 from gangsched.manifests.reading.files import Loaded
 from gangsched.manifests.reading.sources import Source
 from gangsched.notes import NoteLog, as_warning, print_note
-from gangsched.why.input_notes import (
-    dump_summary,
-    unheeded_by_volcano,
-    unheeded_groups,
-    unheeded_queues,
-)
+from gangsched.why.input_notes import dump_summary
 from gangsched_framework.objects import ClusterObject
 
 OnWarnings = Callable[[Engine, Iterable[str]], None]
@@ -65,8 +61,7 @@ def apply_files(
         *engine.config.warnings,
         *decoder.warnings,
         *dropped_for_plugins(engine.config, engine.registry, dropped_keys(decoder.context.facts)),
-        *unheeded_queues(engine, loaded.objects),
-        *(unheeded_groups if more_pods else unheeded_by_volcano)(engine, loaded.objects),
+        *unheeded_input(engine, more_pods=more_pods),
     )
     if on_warnings is None:
         warn(warnings)

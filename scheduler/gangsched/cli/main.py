@@ -15,7 +15,7 @@ from typing import Any
 import click
 
 from gangsched.gc_tuning import calm_collector
-from gangsched.notes import as_warning, print_note
+from gangsched.notes import as_warning, print_note, without_logged_warnings
 from gangsched_framework.errors import GangschedError, GangschedWarning, did_you_mean, on_one_line
 
 VERBS = {
@@ -112,7 +112,8 @@ class Gangsched(click.Group):
         if args is None:  # run as a program, not called from other code
             atexit.register(gc.freeze)  # skip the final collection: the system frees a large cluster faster
             os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy starts threads that spin, and we use no BLAS
-        with warnings.catch_warnings(action="ignore", category=GangschedWarning):  # each verb prints them itself
+        # Each verb prints the warnings itself.
+        with warnings.catch_warnings(action="ignore", category=GangschedWarning), without_logged_warnings():
             sys.exit(self._run(args, prog_name, extra))
 
     def _run(self, args: Sequence[str] | None, prog_name: str | None, extra: dict[str, Any]) -> int:

@@ -28,6 +28,7 @@ from gangsched.experiments.running.grid import MOST_RUNS, distinct_seeds
 from gangsched.experiments.running.policies import Policies, listed, named_policies
 from gangsched.experiments.running.replays import Plan, Resamples, process_count, replay_all
 from gangsched.experiments.running.varied_arguments import idle_arguments
+from gangsched.experiments.text.concerned_runs import with_its_runs
 from gangsched.experiments.text.finding import Finding, Words, finding
 from gangsched.experiments.text.idle_time import idle_warnings
 from gangsched.experiments.text.main_table import MainTable
@@ -294,7 +295,11 @@ class Comparison(ShownAsText):
             runs=self.runs,
             shown=self._shown(),
             recorded_waits=[job["wait"] for job in self._recorded_jobs],
-            warnings=[text for text in self.warnings if not any(each.endswith(text) for each in self.not_judged)],
+            warnings=[
+                with_its_runs(text, {run.name: run.warnings for run in self.runs})
+                for text in self.warnings
+                if not any(each.endswith(text) for each in self.not_judged)
+            ],
             command=command,
         )
         page = report_page(report)

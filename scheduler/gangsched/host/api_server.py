@@ -34,14 +34,24 @@ from gangsched.host.outages import Outages, without_maintenance
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched.host.server.batches import Batch, planning
 from gangsched.host.server.leftovers import Leftovers
-from gangsched.host.server.node_updates import replaced_node, slips_of_new_node, slips_of_update
+from gangsched.host.server.node_updates import (
+    replaced_node,
+    side_effects_of_update,
+    slips_of_new_node,
+    slips_of_update,
+    unheeded_taint,
+)
 from gangsched.host.server.refused_trees import warn_of_refused_tree
 from gangsched.host.server.server_objects import is_another, leaves_orphans, uid_on_server, watched
 from gangsched.host.server.sources import Source as Source
 from gangsched.host.server.sources import deleted_by_watch, flat, form_of, read_sources
 from gangsched.host.server.stand_ins import prefer_real_pods
 from gangsched.host.server.targets import AlreadyRemoved, Deletion, Target, Targets
-from gangsched.host.server.unread_durations import warn_of_duration_below_root, warn_of_unread_durations
+from gangsched.host.server.unread_durations import (
+    warn_as_a_reader_would,
+    warn_of_duration_below_root,
+    warn_of_unread_durations,
+)
 from gangsched.host.server.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.host.time.clock import Progress
 from gangsched.host.time.expiring_refusals import ExpiringRefusals
@@ -122,6 +132,8 @@ class ApiServer:
         self.kueue_options = KueueOptions()
         self.admits_later = False
         """True inside ``admitting_later``."""
+        self.evicts_for_taints = False
+        """True in ``whatif``, which evicts the pods that do not tolerate a new NoExecute taint."""
         self.requests = 0
         """Grows with each request, so that a caller can tell whether there was one."""
         self.stopped_at: int | None = None
@@ -398,6 +410,7 @@ class ApiServer:
             try:
                 for obj in objects:
                     self._put(obj, replace=True, is_own_object=True)
+                warn_as_a_reader_would(self._decoder.context, objects)
                 self._end_request()
             except BaseException as problem:
                 broken_off(self._core, problem)
@@ -438,6 +451,7 @@ class ApiServer:
             for form, alike in groupby(given, form_of):
                 batch.add(self._read("apply", list(alike), batch), replace=form == "object")
             prefer_real_pods(batch, self.jobs, self.workloads, Facts(self._decoder.context.facts))
+        warn_as_a_reader_would(self._decoder.context, given)
 
     @contextmanager
     def applying(self, *, resubmit: bool = False) -> Iterator[Batch]:
@@ -475,6 +489,7 @@ class ApiServer:
             elif (wanted := plan.kept[identity_of(obj)]) and (pod := self.admission.pod(wanted.key)):
                 self._put(evolve(pod, labels=wanted.labels, annotations=wanted.annotations), replace=False)
         for key, record in plan.records.items():
+            self.lifecycle.statements.note_workload(record)
             if idle := idle_at_creation(record.manifest, key.split("/")[1], self.jobs.pods()):
                 self.warn(f"{key}: {idle}")
         for warning in plan.warnings:
@@ -574,11 +589,20 @@ class ApiServer:
 
     def _warn_of_node(self, known: ClusterObject | None, node: Node) -> None:
         if isinstance(known, Node):
+            self._warn_of_node_update(known, node)
             slips = slips_of_update(known, node)
         else:
             slips = slips_of_new_node(node, self._core.world.nodes, self.outages.down, now=self._core.now)
         for text in slips:
             self.warn(text)
+
+    def _warn_of_node_update(self, known: Node, node: Node) -> None:
+        context, warnings = self._decoder.context, dict(side_effects_of_update(known, node))
+        if not (self.evicts_for_taints or self._is_history):
+            warnings.update(unheeded_taint(known, node, lambda: self.jobs.by_node().pods(node.name)))
+        for field, text in warnings.items():
+            context.where, context.label = "", f"Node/{node.name}"
+            context.warn_once(f"field Node {field}", text)
 
     def _note_pod_or_group(self, obj: Pod | Group, *, is_in_core: bool) -> None:
         """Warn of the object's durations and its tree. If it is new, drop the GPU time of a job that had its name."""
@@ -696,6 +720,8 @@ class ApiServer:
             return
         self.requests += 1
         self._core.queue.unpause()
+        if self.lifecycle.new_pods or self.lifecycle.new_groups:
+            self.lifecycle.note_statements()
         self.admission.retry_refused()  # a manifest may have changed a rule without changing an object
         self.lifecycle.has_work = True
         self.lifecycle.reconcile()

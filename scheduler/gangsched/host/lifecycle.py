@@ -33,6 +33,7 @@ from gangsched.host.losses.victims import Outcome, Victims, has_controller
 from gangsched.host.observer import Observer, Observers
 from gangsched.host.options import HostOptions, Routing
 from gangsched.host.time.clock import Clock, Departure
+from gangsched.host.unheeded.statements import Statements
 from gangsched.manifests import Decoder
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.present import running_since, shift_of_dump
@@ -46,6 +47,7 @@ from gangsched_framework.durations import DURATION
 from gangsched_framework.errors import PluginError
 from gangsched_framework.job_rules import follows_its_pods, priority_with_pods
 from gangsched_framework.objects import (
+    POD_GROUP,
     QUEUE_NAME,
     ClusterObject,
     EntityKey,
@@ -116,6 +118,11 @@ class Lifecycle:
         """The awaited controller that is in its ``reconcile``, and so makes the current request."""
         self._grove: Grove | None = None
         """Set once there is a pod of Grove's or Dynamo's kinds."""
+        self.statements = Statements(host.core.frameworks)
+        self.new_pods: dict[str, Pod] = {}
+        self.new_groups: list[Group] = []
+        """The pods and groups that ``statements`` has yet to read."""
+        self.queue_changes = 0
         self._last_actor: Controller | None = None
         self._routing: Routing | None = None
         self._declares_queues = False
@@ -194,13 +201,25 @@ class Lifecycle:
             if self._routing is not None or obj.annotations:
                 obj = self._routed(obj)
             self._put_pod(obj)
+            self.new_pods[obj.key] = obj
         elif isinstance(obj, Group):
             if WANTED_QUEUE in obj.annotations:
                 obj = self._start_grove().routed(obj)
             self._put_group(obj)
         else:
             self._core.add(obj)
+            self.queue_changes += isinstance(obj, Queue)
         self.observers.call(Observer.applied, obj)
+
+    def note_statements(self) -> Statements:
+        """Record what the new pods and groups state, and return the record.
+
+        This waits until the end of a request, because a job may contradict itself while it is half updated.
+        """
+        if self.new_pods or self.new_groups:
+            self.statements.note_applied(self.new_pods.values(), self.new_groups, self._forest)
+            self.new_pods, self.new_groups = {}, []
+        return self.statements
 
     def _declare_queue_of(self, obj: ClusterObject) -> None:
         name = obj.annotations.get(QUEUE_NAME) if isinstance(obj, Pod | Group) else None
@@ -266,6 +285,8 @@ class Lifecycle:
             group = in_queue_of_pods(group, pods.values())
         if pods and follows_its_pods(group):
             group = evolve(group, priority=priority_with_pods(group, max(pod.priority for pod in pods.values())))
+        if pods or group.kind != POD_GROUP:
+            self.new_groups.append(group)
         is_new = self._forest.group(group.key) is None
         self._core.add(group)
         if not is_new:
@@ -703,6 +724,7 @@ class Lifecycle:
         return {
             "quotas": self.admission.is_exempt is None,
             "routing": None if self._routing is None else tuple(self._routing),
+            "statements": dict(self.note_statements().table),
             "declares_queues": self._declares_queues,
             "entry_order": None if entry_order is None else dict(entry_order.ranks),
             "grace": (self._grace, self._stops_as_recorded),
@@ -716,6 +738,10 @@ class Lifecycle:
     def restore_state(self, state: State | None) -> None:
         """``state`` is None in a checkpoint of 0.2.0 or earlier."""
         self.has_work = True
+        if state is not None and "statements" in state:
+            self.statements.table = dict(state["statements"])
+        else:  # a checkpoint of 1.1.0 or earlier
+            self.statements.note_applied(self.jobs.pods(), (), self._forest)
         if state is None:
             for pod in list(self._core.world.pods.values()):
                 if pod.group_key is not None:  # old releases let a group's priority be below its pods'

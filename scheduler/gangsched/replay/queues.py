@@ -12,7 +12,6 @@ from gangsched.api import Engine
 from gangsched.documents.columns import listed
 from gangsched.documents.errors import found, printable
 from gangsched.engine.cluster.closed_queues import closed_with_parents
-from gangsched.host.kueue.by_weight import not_carried_over
 from gangsched.host.options import KueueOptions, removes_local_queues
 from gangsched.manifests import Decoder
 from gangsched.manifests.kueue.store import CONFIGURATION, KINDS, is_of_kueue
@@ -329,12 +328,9 @@ class ReplayQueues:
     def warnings(self) -> Iterator[str]:
         """Yield warnings about the queues. Call this method after the replay has finished.
 
-        One kind of warning names the fields that were lost when Volcano Queues were converted to Kueue's ClusterQueues.
-        The other names objects, such as a ResourceFlavor, that the queues refer to but the ``--queues`` file lacks.
+        They name objects, such as a ResourceFlavor, that the queues refer to but the ``--queues`` file lacks.
         """
         kueue = self._engine.api_server.kueue
-        if kueue is not None and kueue.catalog.shares_by_weight:
-            yield from not_carried_over(self._engine.core.world.queues.values())
         for absent in kueue.catalog.assumed_objects() if kueue is not None and self._is_given else ():
             yield (
                 f"--queues has no {printable(absent)}; it is assumed to exist, because the queues that use it would "

@@ -8,6 +8,7 @@ from attrs import frozen
 
 from gangsched.host.pools.members import grown_to
 from gangsched.host.server.sources import Source
+from gangsched.host.unheeded.check import unheeded_input
 from gangsched.queue_check import QueueCheck, QueueSet, check_queues, failing_on_refusal
 from gangsched.whatif import changes, unseen
 from gangsched.whatif.checks import (
@@ -61,6 +62,8 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
     """
     told, skipped = len(changed.decoder.warnings), dict(changed.decoder.skipped)
     evicted, queue_check = _change(changed, trial, finished)
+    earlier = unheeded_input(unchanged, more_pods=True)
+    unheeded = [text for text in unheeded_input(changed, more_pods=True) if text not in earlier]
     rules = [*obstacles_of_pending(changed), *Caveats(changed).of_pending(), *finished.caveats()]
     rules += unseen.unread_changes(skipped, changed.decoder.skipped)
     rules += unseen.deleted_pods(unchanged, changed, [name for name in trial.delete if isinstance(name, str)])
@@ -82,6 +85,7 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
     copies = fit(changed, trial.fit) if trial.fit else None
     rules += copies.not_modelled if copies else ()
     warnings = [*changed.decoder.warnings[told:], *(text for text in changed.surprises if text not in rules)]
+    warnings += (text for text in unheeded if text not in rules)
     warnings += changed.config.warnings if trial.has_other_config else ()
     warnings += () if checks else (each.message for each in queue_check.problems)
     return WhatIf(
@@ -106,6 +110,7 @@ def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> tuple[d
     """
     before = QueueSet.of(changed.decoder, changed.core)
     changed.api_server.assumed_claims.has_whole_input = True
+    changed.api_server.evicts_for_taints = True
     with changed.api_server.admitting_later():
         evicted = changes.drain(changed, trial.drain, finished)
         for target in trial.delete:

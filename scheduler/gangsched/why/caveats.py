@@ -9,6 +9,7 @@ from functools import cached_property
 from gangsched.config.scheduler_plugins import COSCHEDULING, left_out_text
 from gangsched.engine.inspection import Inspector
 from gangsched.host.newer_release import release_caveats
+from gangsched.host.unheeded.check import namespace_queues, unheeded_by_jobs
 from gangsched.manifests.dumps.autoscalers import has_autoscaler
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
 from gangsched.manifests.dumps.server import is_from_server
@@ -20,7 +21,7 @@ from gangsched.manifests.reading.uncreated import reports_pods
 from gangsched.manifests.reading.unsupported import consequence
 from gangsched.manifests.workloads.keys import key_of, keys_of, real_kind, workload_key
 from gangsched.manifests.workloads.registry import WorkloadKinds
-from gangsched.why.input_notes import coscheduling_preemption, namespace_queues, unheeded_groups, unheeded_queues
+from gangsched.why.input_notes import coscheduling_preemption
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.wording import listed
 from gangsched_framework.hypernodes import TOPOLOGY_MODE, TOPOLOGY_TIER
@@ -105,8 +106,8 @@ class Caveats:
             *self._of_newer_kueue(samples),
             *self._of_operator(samples, groups),
             *self._of_lost_members(groups),
-            *unheeded_queues(self._engine, [*self._view.queues.values(), *objects]),
-            *unheeded_groups(self._engine, objects),
+            *unheeded_by_jobs(self._engine, objects),
+            *namespace_queues(objects),
             *coscheduling_preemption([*groups, *(pod for pod in pods if not self._facts.was_routed(pod))]),
             *release_caveats(self._engine.api_server, self._facts.release, objects),
             *self.missing_pods,

@@ -180,7 +180,7 @@ def test_other_kinds_are_counted_and_warnings_named_on_stderr(tmp_path: Path) ->
     assert "ConfigMap" not in result.stdout
 
 
-GATED = "PodGroup/g: spec.preemptionPolicy has no effect while the feature gate PodGroupPreemptionPolicy is off"
+GATED = "PodGroup/g: spec.preemptionPolicy counts only on a root and for Reclaim while the feature gate"
 
 
 @pytest.mark.parametrize(("gates", "warned"), [("", True), ("PodGroupPreemptionPolicy=true", False)])

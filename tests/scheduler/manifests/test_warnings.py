@@ -67,16 +67,20 @@ TOPOLOGY: dict[str, Any] = {"schedulingConstraints": {"topology": [{"key": "zone
 NO_GROUPS = "CompositePodGroup=false,TopologyAwareWorkloadScheduling=false,GenericWorkload=false"
 GROUP_NAME = "scheduling.k8s.io/group-name"
 OFF = "has no effect while the feature gate"
+GATED_POLICY = (
+    "spec.preemptionPolicy counts only on a root and for Reclaim while the feature gate PodGroupPreemptionPolicy is "
+    "off; set it on the pods instead"
+)
 CASES = (
     Case(
         "a group's preemption policy needs its gate",
         group(preemptionPolicy="Never"),
-        (f"PodGroup/g: spec.preemptionPolicy {OFF} PodGroupPreemptionPolicy is off",),
+        (f"PodGroup/g: {GATED_POLICY}",),
     ),
     Case(
         "so does that of a composite group",
         composite(preemptionPolicy="Never"),
-        (f"CompositePodGroup/c: spec.preemptionPolicy {OFF} PodGroupPreemptionPolicy is off",),
+        (f"CompositePodGroup/c: {GATED_POLICY}",),
     ),
     Case("with the gate it counts", group(preemptionPolicy="Never"), gates="PodGroupPreemptionPolicy=true"),
     Case("without the field there is nothing to say", group()),
@@ -212,7 +216,7 @@ def test_it_is_named_once_for_each_kind_of_thing() -> None:
     decoder.heed_gates(FeatureGates())
     for name in ("a", "b", "c"):
         decoder.decode(group({"gangsched.dev/x": "1"}, preemptionPolicy="Never") | {"metadata": {"name": name}})
-    assert decoder.warnings == [f"PodGroup/a: spec.preemptionPolicy {OFF} PodGroupPreemptionPolicy is off (2 more)"]
+    assert decoder.warnings == [f"PodGroup/a: {GATED_POLICY} (2 more)"]
 
 
 def test_a_decoder_that_was_told_of_no_gates_says_nothing_of_them() -> None:

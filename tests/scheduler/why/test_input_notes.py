@@ -3,21 +3,22 @@
 import pytest
 
 from gangsched import Engine
-from gangsched.why.input_notes import dump_summary, unheeded_by_volcano, unheeded_queues
+from gangsched.host.unheeded.check import unheeded_input
+from gangsched.why.input_notes import dump_summary
 from gangsched_framework.objects import QUEUE_NAME
 from tests.scheduler.why.manifests import GPU, conf, dumped, node, obj, pod, queue, read
 from tests.scheduler.why.readings import members, pod_group, profile, volcano_group, volcano_pods
 from tests.scheduler.why.situations import OF_TRAIN, pending, plain, running
 
-NO_SHARING = (
-    "the queue is not honoured, because profile default-scheduler has no fair sharing; enable Proportion at queueSort"
-)
+FIX = 'use policy="proportion" or --policy proportion'
+NO_SHARING = f"the queue is not honoured, because profile default-scheduler has no fair sharing; {FIX}"
 AS_VOLCANO = profile(schedulerName="volcano")
 
 
-def warnings(check, *manifests, config=None):
+def warnings(*manifests, config=None):
     engine = Engine(config)
-    return list(check(engine, read(engine, *manifests).objects))
+    engine.apply(manifests)
+    return unheeded_input(engine)
 
 
 def queued(name, **spec):
@@ -63,20 +64,26 @@ def test_the_summary_of_a_dump_counts_each_pod_once(more, text):
         (
             [queue("a"), queue("b", weight=2), queued("a"), queued("b")],
             sorting("DRF"),
-            ["Queue/a: spec.weight is not honoured, because profile default-scheduler lacks Proportion"],
+            [
+                "Queue/b: spec.weight is not honoured,"
+                f" because profile default-scheduler lacks Proportion or QueueDRF; {FIX}"
+            ],
         ),
         (
             [queue("a"), queue("b", capability={GPU: 1}), queued("a"), queued("b")],
             sorting("DRF"),
             [
                 "Queue/b: spec.capability is not honoured,"
-                " because profile default-scheduler lacks Proportion or Capacity"
+                f" because profile default-scheduler lacks Proportion or Capacity; {FIX}"
             ],
         ),
         (
             [queue("a", capability={GPU: 1}, deserved={GPU: 1}), queued("a")],
             sorting("Proportion"),
-            ["Queue/a: spec.deserved is not honoured, because profile default-scheduler lacks Capacity"],
+            [
+                "Queue/a: spec.deserved is not honoured, because profile default-scheduler lacks Capacity;"
+                " sort by the plugin Capacity"
+            ],
         ),
         ([volcano_group("g", 1), *members("g", 1)], None, []),
         (
@@ -87,7 +94,7 @@ def test_the_summary_of_a_dump_counts_each_pod_once(more, text):
     ],
 )
 def test_a_field_of_a_queue_draws_a_warning_if_the_profile_of_a_waiting_pod_ignores_it(manifests, config, expected):
-    assert warnings(unheeded_queues, *manifests, config=config) == expected
+    assert warnings(*manifests, config=config) == expected
 
 
 PARENT = "parent group, with the minimum and the queue of its tree,"
@@ -102,7 +109,7 @@ IN_RACK = volcano_group("g", 2, networkTopology={"highestTierAllowed": 1})
         ([pod("p")], None, []),
         ([pod("p", schedulerName="volcano")], conf(), []),
         (CHILDREN[:2], None, [f"PodGroup/g: its {PARENT} is not honoured by Volcano sessions"]),
-        (CHILDREN, None, [f"PodGroup/g: its {PARENT} is not honoured by Volcano sessions (1 more)"]),
+        (CHILDREN, None, [f"PodGroup/g: its {PARENT} is not honoured by Volcano sessions"]),
         (CHILDREN, AS_VOLCANO, []),
         ([pod_group("g", 1, "root"), *members("g", 1)], None, []),
         ([IN_RACK, *volcano_pods("g", 1), pod("p")], None, []),
@@ -114,4 +121,4 @@ IN_RACK = volcano_group("g", 2, networkTopology={"highestTierAllowed": 1})
     ],
 )
 def test_each_scheduler_warns_of_the_fields_that_only_the_other_reads(manifests, config, expected):
-    assert warnings(unheeded_by_volcano, *manifests, config=config) == expected
+    assert warnings(*manifests, config=config) == expected

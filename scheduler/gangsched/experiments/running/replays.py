@@ -18,6 +18,7 @@ from gangsched.experiments.running.inputs import rereadable, with_distinct_files
 from gangsched.experiments.running.preview import Preview, check_fleets, check_outage_tables
 from gangsched.experiments.running.progress import Countdown, Heartbeat, is_watched
 from gangsched.experiments.running.workers import Outcomes, in_processes, usable_cpus
+from gangsched.experiments.text.concerned_runs import with_its_runs
 from gangsched.notes import Note, NoteLog, as_warning, warnings_in
 from gangsched.queue_check import QueueCheck
 from gangsched.replay.options import ReplayOptions
@@ -135,17 +136,42 @@ def _results(
     countdown = Countdown(len(tasks), log, every_run=every_run)
     of_runs: list[str] = []
     of_resamples: list[str] = []
-    with closing(outcomes):
+    with closing(outcomes), closing(_RunNotes([task.name for task in tasks if task.seed is None], log)) as run_notes:
         for index, outcome in outcomes:
             if isinstance(outcome, Exception):
                 raise outcome
             task, (result, notes) = tasks[index], outcome
             (of_runs if task.seed is None else of_resamples).extend(notes)
-            log.add_lines(notes if task.seed is None else ())
+            if task.seed is None:
+                run_notes.add(task.name, notes)
             countdown.ended(task.title)
             yield (task.name, task.seed), result
     for text in _new_warnings(of_runs, of_resamples):
         log(as_warning(f"in a resample: {text}"))
+
+
+class _RunNotes:
+    """Prints the runs' lines. A warning waits until each run has ended, so that it can say which runs it concerns."""
+
+    def __init__(self, names: Sequence[str], log: NoteLog) -> None:
+        self._log, self._running = log, set(names)
+        self._warnings: dict[str, list[str]] = {name: [] for name in names}
+
+    def add(self, name: str, lines: Sequence[str]) -> None:
+        for note in map(Note.from_line, lines):
+            if note.level == "warning" and not note.indented:  # an indented one is about the file above it
+                self._warnings[name].append(note.text)
+            else:
+                self._log(note)
+        self._running.discard(name)
+        if not self._running:
+            self.close()
+
+    def close(self) -> None:
+        """Print the warnings so far. The log drops those that it has printed before."""
+        for warnings in self._warnings.values():
+            for text in warnings:
+                self._log(as_warning(with_its_runs(text, self._warnings)))
 
 
 def _new_warnings(of_runs: Sequence[str], of_resamples: Sequence[str]) -> list[str]:

@@ -75,6 +75,8 @@ class Leftovers:
         context.sweep_counters(most, self._pod_names, spared)
         if max(len(workloads.with_progress), len(facts.ended)) > most + len(lifecycle.victims.effects.failed):
             self._forget_unseen_owners([*workloads.with_progress, *facts.ended], facts)
+        if len(lifecycle.statements.table) > most + _ENTRIES_PER_OBJECT * len(world.queues):
+            lifecycle.statements.forget_queues(world.queues, chain(lifecycle.jobs.pods(), world.forest.groups()))
         for controller in lifecycle.controllers:
             controller.sweep(most)
         if world.accounts is not None and next(iter(self._core.frameworks.values())).fair_order is None:

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from typing import Any
+
+from gangsched.manifests.objects.groups import warn_of_gated_policy
 from gangsched.manifests.reading.context import Context
-from gangsched.manifests.reading.own_annotations import fault_of_duration
+from gangsched.manifests.reading.own_annotations import fault_of_duration, warn_of_duration_label, warn_of_unread
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.durations import DURATION, TIME_LIMIT
 from gangsched_framework.job_columns import ROW
-from gangsched_framework.objects import Group, Pod
+from gangsched_framework.objects import CompositePodGroup, Group, Pod, PodGroup
 from gangsched_framework.state.hierarchy import Forest
 
 
@@ -33,6 +37,22 @@ def warn_of_duration_below_root(context: Context, forest: Forest, group: Group) 
         f"annotation {DURATION} below a root",
         f"the annotation {DURATION} has no effect inside a tree; set it on {where}, or on the pods",
     )
+
+
+def warn_as_a_reader_would(context: Context, sources: Iterable[Any]) -> None:
+    """Warn of the unread fields of the pods and groups that a program has built, since those pass no reader."""
+    for obj in sources:
+        if type(obj) not in (Pod, PodGroup, CompositePodGroup) or obj.workload or ROW in obj.annotations:
+            continue
+        if DURATION in obj.labels:
+            _name(context, obj)
+            warn_of_duration_label(context)
+        if TIME_LIMIT in obj.annotations and not isinstance(obj, Pod):
+            _name(context, obj)
+            warn_of_unread(context, type(obj).__name__, {TIME_LIMIT: ""})
+        if obj.preemption_policy == "Never" and not isinstance(obj, Pod) and not obj.priority_class_name:
+            _name(context, obj)
+            warn_of_gated_policy(context)
 
 
 def _name(context: Context, obj: Pod | Group) -> None:

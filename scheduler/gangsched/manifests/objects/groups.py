@@ -129,9 +129,16 @@ def _fields(context: Context, manifest: Raw, meta: Metadata, minimum: str) -> di
     }
 
 
+def warn_of_gated_policy(context: Context) -> None:
+    """Warn that preemption by priority does not read the current group's ``preemptionPolicy``, if that is so."""
+    if not context.gates.get(gate := "PodGroupPreemptionPolicy", True):
+        text = f"spec.preemptionPolicy counts only on a root and for Reclaim while the feature gate {gate} is off"
+        context.warn_once(gate, f"{text}; set it on the pods instead")
+
+
 def _name_gated(context: Context, spec: Raw) -> None:
     if spec.get("preemptionPolicy") and not context.from_server:  # for those, see `warn_of_unequal_policies`
-        context.warn_off("PodGroupPreemptionPolicy", "spec.preemptionPolicy")
+        warn_of_gated_policy(context)
     if spec.get("parentCompositePodGroupName"):
         context.warn_off("CompositePodGroup", "spec.parentCompositePodGroupName")
     if (spec.get("schedulingConstraints") or {}).get("topology"):
@@ -151,5 +158,5 @@ def warn_of_unequal_policies(context: Context, objects: Sequence[ClusterObject])
     for pod in objects if policies else ():
         if isinstance(pod, Pod) and policies.get(pod.group_key, pod.preemption_policy) != pod.preemption_policy:
             context.label = f"PodGroup/{pod.group_name}"
-            context.warn_off("PodGroupPreemptionPolicy", "spec.preemptionPolicy")
+            warn_of_gated_policy(context)
             del policies[pod.group_key]

@@ -13,7 +13,6 @@ from gangsched.engine.model.decisions import Bind
 from gangsched.engine.model.report import SESSION
 from gangsched.engine.model.settings import SECOND
 from gangsched.report.share_metrics import metrics_text
-from gangsched.why.input_notes import unheeded_by_volcano
 from gangsched_framework.objects import PodStatus, Queue
 from gangsched_framework.testing import make_node, make_pod
 from gangsched_framework.volcano import ABSTAIN, Limit, Refusal, Veto
@@ -203,9 +202,15 @@ def test_a_reclaimer_waits_for_its_terminating_victim_and_takes_no_second():
 
 def test_what_sessions_do_not_heed_gets_a_warning():
     engine = cluster(RECLAIM)
-    assert list(unheeded_by_volcano(engine, job("j"))) == []
-    assert "no pod has schedulerName volcano" in next(unheeded_by_volcano(engine, [make_pod("p").obj()]))
-    assert "topology constraint is not honoured" in next(unheeded_by_volcano(engine, job("j", topology_key="rack")))
+
+    def warnings_with(objects):
+        fork = engine.fork()
+        fork.apply(objects)
+        return fork.warnings
+
+    assert warnings_with(job("j")) == []
+    assert "no pod has schedulerName volcano" in warnings_with(make_pod("p").obj())[0]
+    assert "topology constraint is not honoured" in warnings_with(job("j", topology_key="rack"))[0]
 
 
 def test_run_says_once_that_it_uses_the_default_configuration():

@@ -72,7 +72,7 @@ def _actions(loss: LostPod) -> Iterator[_Action]:
     for event in events if loss.is_deleted else _EVENTS[:1]:
         policy = next((each for each in policies if _matches(each, event, loss.exit_code)), None)
         if (name := text_at(policy, "action")) in (*_RESTARTS, *_ENDS):
-            yield _Action(_timeout(policy), event, name)
+            yield _Action(timeout_of(policy) or 0, event, name)
 
 
 def _matches(policy: Raw, event: str, exit_code: int | None) -> bool:
@@ -82,8 +82,11 @@ def _matches(policy: Raw, event: str, exit_code: int | None) -> bool:
     return (event in named or "*" in named) and (event != "PodPending" or bool(policy.get("timeout")))
 
 
-def _timeout(policy: Raw | None) -> int:
+def timeout_of(policy: Raw | None) -> int | None:
+    """Return a policy's timeout, or None if Go cannot parse it. A negative one has passed already."""
+    text = text_at(policy, "timeout") or "0"
     try:
-        return parse_go_duration(text_at(policy, "timeout") or "0")
-    except ValueError:  # a negative timeout has passed already
-        return 0
+        timeout = parse_go_duration(text[1:] if text[0] in "+-" else text)
+    except ValueError:
+        return None
+    return 0 if text[0] == "-" else timeout

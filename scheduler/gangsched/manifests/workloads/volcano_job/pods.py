@@ -18,7 +18,9 @@ from gangsched.manifests.reading.amounts import amount_of
 from gangsched.manifests.reading.context import GROUPS
 from gangsched.manifests.reading.fields import Raw, each, need, part, unique
 from gangsched.manifests.reading.names import DNS_LABEL
+from gangsched.manifests.reading.unchecked import items_at
 from gangsched.manifests.workloads.queue_names import queue_of_volcano_job
+from gangsched.manifests.workloads.volcano_job.failure import timeout_of
 from gangsched.manifests.workloads.workload import Member, Workload
 from gangsched_framework.errors import InputError
 from gangsched_framework.hypernodes import SubGroupPolicy
@@ -48,6 +50,7 @@ def expand_volcano_job(workload: Workload) -> list[ClusterObject]:
     if workload.context.strict:
         _validate(spec, tasks, sum(replicas))
     _name_unmodelled(workload, spec, tasks)
+    _name_bad_timeouts(workload, spec, tasks)
     spec = {**spec, "queue": queue_of_volcano_job(workload, tasks)}
     group = _group(workload, spec, tasks)
     objects: list[ClusterObject] = [] if group is None else [group]
@@ -173,6 +176,17 @@ def _name_unmodelled(workload: Workload, spec: Raw, tasks: list[Raw]) -> None:
     for name in ("dependsOn", "topologyPolicy"):
         if any(task.get(name) for task in tasks):
             workload.unmodelled(f"spec.tasks[].{name}")
+
+
+def _name_bad_timeouts(workload: Workload, spec: Raw, tasks: list[Raw]) -> None:
+    for path, owner in (("spec", spec), *((f"spec.tasks[{index}]", task) for index, task in enumerate(tasks))):
+        for index, policy in enumerate(items_at(owner, "policies")):
+            if timeout_of(policy) is None:
+                workload.context.warn_per_object(
+                    "policy timeout",
+                    f"{path}.policies[{index}].timeout: Volcano cannot parse {describe(policy['timeout'])}, and it "
+                    "counts as 0 here; write numbers with the units h, m or s, such as 24h",
+                )
 
 
 def _validate(spec: Raw, tasks: list[Raw], total: int) -> None:

@@ -1,0 +1,203 @@
+"""Compares what jobs, Queues and configurations state with what their schedulers read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Protocol
+
+from gangsched.config.model import SchedulerConfig
+from gangsched.config.user_plugins import unused_by_sessions
+from gangsched.engine.scheduler import Scheduler
+from gangsched.engine.volcano.surprises import KNOWS_NO_TREES
+from gangsched.host.api_server import ApiServer
+from gangsched.host.unheeded.queue_amounts import AmountCheck
+from gangsched.host.unheeded.queue_fields import about, has_limit, unread_fields
+from gangsched.host.unheeded.statements import Statements, Topic
+from gangsched_framework.framework import Framework
+from gangsched_framework.job_rules import is_namespace_queue, queue_of
+from gangsched_framework.objects import DEFAULT_QUEUE, ClusterObject, Pod, PodGroup, Queue
+from gangsched_framework.registry import Registry
+from gangsched_framework.uids import is_server_uid
+from gangsched_framework.volcano.tiers import VOLCANO
+from gangsched_plugins import names
+
+_NAMESPACE_QUEUES = (
+    "Volcano's NamespaceQueues are not modelled, so their limits and their use of their parent queues are not judged"
+)
+_ONLY_PLACING = ("preScore", "score", "placementScore", "bind", "postBind")
+"""At these points, a plugin can neither order jobs nor hold them back."""
+
+
+class CheckedEngine(Protocol):
+    core: Scheduler
+    config: SchedulerConfig
+    registry: Registry
+    api_server: ApiServer
+
+
+def unheeded_input(engine: CheckedEngine, *, more_pods: bool = False) -> list[str]:
+    """Return the warnings about all that the engine has been given.
+
+    ``more_pods`` means that the caller will add pods, so a configuration may yet serve some.
+    """
+    check = Check(engine)
+    return [*check.of_jobs(), *(() if more_pods else check.of_configuration())]
+
+
+def unheeded_by_jobs(engine: CheckedEngine, objects: Sequence[ClusterObject]) -> list[str]:
+    """Return the warnings that concern these pods and groups, for an answer about them."""
+    queues = {**engine.core.world.queues, **{obj.name: obj for obj in objects if isinstance(obj, Queue)}}
+    return Check(engine, Statements.of(objects, engine.core.frameworks), queues, is_partial=True).of_jobs()
+
+
+def namespace_queues(objects: Iterable[ClusterObject]) -> Iterator[str]:
+    """Warn if one of these pods or groups names a NamespaceQueue."""
+    if any(isinstance(obj, Pod | PodGroup) and is_namespace_queue(queue_of(obj)) for obj in objects):
+        yield _NAMESPACE_QUEUES
+
+
+class Check:
+    """Finds the warnings about ``statements`` and ``queues``. By default, both are the engine's.
+
+    ``is_baseline`` means that a policy without fair sharing may be chosen on purpose, as in a replay, which measures
+    its shares against the weights. ``is_partial`` means that the statements are those of only some jobs.
+    """
+
+    def __init__(
+        self,
+        engine: CheckedEngine,
+        statements: Statements | None = None,
+        queues: Mapping[str, Queue] | None = None,
+        *,
+        is_baseline: bool = False,
+        is_partial: bool = False,
+    ) -> None:
+        statements = statements or engine.api_server.lifecycle.note_statements()
+        self._engine, self._core, self._statements = engine, engine.core, statements
+        self._queues = engine.core.world.queues if queues is None else queues
+        self._is_baseline, self._is_partial = is_baseline, is_partial
+        self._has_session_pods = VOLCANO not in engine.core.frameworks and bool(statements.first(VOLCANO, "pods"))
+
+    def of_jobs(self) -> list[str]:
+        """Return the warnings about the jobs and their Queues."""
+        core = self._core
+        named = {
+            name or DEFAULT_QUEUE for each in (*core.frameworks, VOLCANO) for name in self._statements.queues(each)
+        }
+        queues = [queue for name, queue in self._queues.items() if name in named or not self._is_partial]
+        warnings = list(AmountCheck(core.world.nodes.values()).warnings(queues)) if queues else []
+        if any(map(is_namespace_queue, named)):
+            warnings.append(_NAMESPACE_QUEUES)
+        for scheduler, profile in core.frameworks.items():
+            warnings += self._of_profile(scheduler, profile)
+        if self._has_session_pods:
+            warnings += self._of_sessions()
+        if (kueue := self._engine.api_server.kueue) is not None and kueue.catalog.shares_by_weight:
+            from gangsched.host.kueue.by_weight import not_carried_over  # most inputs never need Kueue
+
+            warnings += not_carried_over(core.world.queues.values())
+        return warnings
+
+    def _of_profile(self, scheduler: str, profile: Framework) -> Iterator[str]:
+        by_profile = f"not honoured by the kube profile {scheduler}"
+        texts: dict[Topic, str] = {
+            "minResources": f"spec.minResources is {by_profile}",
+            "networkTopology": f"networkTopology and subgroups are {by_profile}",
+        }
+        in_kueue = self._engine.config.queues_in_kueue  # Kueue's queues take over the Queues, or replace them
+        if profile.fair_order is not None or in_kueue:
+            yield from self._misplaced_queues(scheduler)
+        if self._ignores_priority(profile):
+            texts["priority"] = (
+                f"its priority does not order the waiting jobs under profile {scheduler}; "
+                "add the plugin Priority, which orders the jobs within each queue"
+            )
+        if profile.reclaim is not None and not self._has_users_plugin(profile, ("postFilter", "podGroupPostFilter")):
+            texts["preemptable"] = "volcano.sh/preemptable is not honoured on a group; set it on the pods"
+        yield from self._stated(scheduler, texts)
+        if not in_kueue and (used := self._used_queues(scheduler, profile)) and not self._may_read_queues(profile):
+            yield from unread_fields(profile, used, self._queues, is_baseline=self._is_baseline)
+
+    def _ignores_priority(self, profile: Framework) -> bool:
+        """Return whether a fair sort leaves priority out. A sort by arrival or duration does so by its definition."""
+        if profile.fair_order is None or self._has_users_plugin(profile, ("queueSort",)):
+            return False
+        return all(plugin.name != names.PRIORITY for plugin in profile.fair_order.plugins)
+
+    def _may_read_queues(self, profile: Framework) -> bool:
+        """Return whether a user's plugin could enforce a Queue's fields. Nobody can tell what it reads."""
+        deciding = profile.profile.points.keys() - _ONLY_PLACING
+        return bool(self._engine.registry.controller_plugins) or self._has_users_plugin(profile, deciding)
+
+    def _has_users_plugin(self, profile: Framework, points: Iterable[str]) -> bool:
+        enabled = (ref.name for point in points for ref in profile.profile.points.get(point, ()))
+        return any(map(self._engine.registry.is_third_party, enabled))
+
+    def _used_queues(self, scheduler: str, profile: Framework) -> list[Queue]:
+        """Return the Queues in which jobs of this profile have waited."""
+        named, default = set(self._statements.queues(scheduler)), self._queues.get(DEFAULT_QUEUE)
+        is_fair = profile.fair_order is not None
+        # An ordinary pod of kube-scheduler is not meant for the queue that Volcano has made, or serves.
+        is_meant = default is not None and has_limit(default) and not (is_server_uid(default.uid) or self._core.volcano)
+        if "" in named and (is_fair or is_meant or scheduler == VOLCANO):
+            named.add(DEFAULT_QUEUE)
+        used = [queue for name, queue in self._queues.items() if name in named]
+        return [*used, Queue(DEFAULT_QUEUE)] if is_fair and default is None and DEFAULT_QUEUE in named else used
+
+    def _of_sessions(self) -> Iterator[str]:
+        yield from self._misplaced_queues(VOLCANO)
+        by_sessions = "is not honoured by Volcano sessions"
+        texts: dict[Topic, str] = {
+            "parent": f"its parent group, with the minimum and the queue of its tree, {by_sessions}",
+            "topology": f"its topology constraint {by_sessions}",
+        }
+        if (volcano := self._core.volcano) is not None and not self._is_partial:
+            if any(KNOWS_NO_TREES in text for jobs in volcano.warnings.values() for text in jobs.values()):
+                del texts["parent"]  # a session has said more
+            has_unknown_plugin = volcano.plugins.guards or volcano.config.not_modelled
+            if not has_unknown_plugin and volcano.config.plugins.keys().isdisjoint(("proportion", "capacity")):
+                yield from self._unlimited_by_sessions()
+        yield from self._stated(VOLCANO, texts)
+
+    def _unlimited_by_sessions(self) -> Iterator[str]:
+        used = list(filter(None, map(self._queues.get, self._statements.queues(VOLCANO))))
+        for field in ("capability", "guarantee"):
+            if setters := [queue for queue in used if getattr(queue, field)]:
+                fix = "add the plugin proportion or capacity to Volcano's configuration"
+                yield about(setters, f"spec.{field} is not honoured by Volcano sessions; {fix}")
+
+    def _misplaced_queues(self, scheduler: str) -> Iterator[str]:
+        first = self._statements.first
+        return filter(None, (first(scheduler, "queueBelowRoot"), first(scheduler, "queueKey")))
+
+    def _stated(self, scheduler: str, texts: Mapping[Topic, str]) -> Iterator[str]:
+        for topic, text in texts.items():
+            if job := self._statements.first(scheduler, topic):
+                yield f"{job}: {text}"
+
+    def of_configuration(self) -> Iterator[str]:
+        """Yield warnings about the configurations and plugins that serve none of the pods."""
+        core, has_pods = self._core, bool(self._statements.table)
+        if self._has_session_pods or (core.volcano is not None and not has_pods):
+            yield from unused_by_sessions(self._engine.registry)
+        elif has_pods and self._engine.config.volcano is not None and VOLCANO not in core.frameworks:
+            yield f"the Volcano configuration has no effect, because no pod has schedulerName {VOLCANO}"
+        only_sessions = self._has_session_pods and not any(map(self._statements.queues, core.frameworks))
+        if only_sessions and self._statements.queues(VOLCANO) and (plugins := self._configured_order()):
+            yield (
+                f"the configuration's order of jobs ({', '.join(plugins)}) has no effect, because Volcano's sessions "
+                "schedule every pod; choose their plugins in a volcano-scheduler.conf, or give the pods another "
+                "schedulerName"
+            )
+
+    def _configured_order(self) -> list[str]:
+        """Return the sort and backfill plugins that a file enables. A preset's and a passed one have other warnings."""
+        config = self._engine.config
+        profile = config.profiles[0]  # all profiles have the same sort
+        return [
+            ref.name
+            for point in ("queueSort", "backfill")
+            for ref in profile.points.get(point, ())
+            if ref.name != names.PRIORITY_SORT and ref.name not in self._engine.registry.supplied
+            if not config.origins.get(f"profiles.{profile.scheduler_name}.{point}.{ref.name}", "").startswith("policy ")
+        ]

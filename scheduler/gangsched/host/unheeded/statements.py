@@ -1,0 +1,178 @@
+"""Records each distinct thing that jobs state, so that a warning about it comes once and outlasts its job."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
+from typing import Literal, Self
+
+from gangsched.documents.errors import printable
+from gangsched.host.jobs.owners import belongs_to_node
+from gangsched.manifests.objects.groups import VOLCANO_API
+from gangsched.manifests.reading.expansion import Expansion
+from gangsched.manifests.reading.unchecked import dig
+from gangsched_framework.job_rules import is_namespace_queue, is_preemptable, queue_of
+from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, EntityKey, Group, Pod
+from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS, Forest
+from gangsched_framework.volcano.tiers import VOLCANO
+
+Topic = Literal[
+    "pods",
+    "firstPriority",
+    "priority",
+    "queueBelowRoot",
+    "queueKey",
+    "preemptable",
+    "minResources",
+    "networkTopology",
+    "parent",
+    "topology",
+]
+
+MISTYPED_QUEUE_KEYS = frozenset(
+    f"{domain}/{name}"
+    for domain in ("scheduling.volcano.sh", "volcano.sh", "scheduler.volcano.sh", "batch.volcano.sh")
+    for name in ("queue", "queue-name", "queue_name", "queueName", "queuename")
+) - {QUEUE_NAME}
+_QUEUE_LABELS = MISTYPED_QUEUE_KEYS | {QUEUE_NAME}
+_MOST_GROUPS = MAX_PARENT_LINKS + 1
+
+
+class Statements:
+    """What the jobs of each scheduler have stated. ``profiles`` has the names of the kube profiles."""
+
+    def __init__(self, profiles: Container[str]) -> None:
+        self._profiles = profiles
+        self.table: dict[str, str] = {}
+        """Maps ``SCHEDULER TOPIC`` to words about the first job that has stated the topic. Checkpoints hold it.
+
+        It also has a key ``SCHEDULER queue NAME`` for each queue in which a job has waited. The name may be empty.
+        """
+
+    @classmethod
+    def of(cls, objects: Sequence[ClusterObject], profiles: Container[str]) -> Self:
+        """Return the statements of only these pods and groups."""
+        statements = cls(profiles)
+        groups = {obj.key: obj for obj in objects if isinstance(obj, Group)}
+        for pod in _unlike_the_last(obj for obj in objects if isinstance(obj, Pod)):
+            statements.note(pod, groups_above(pod, groups))
+        return statements
+
+    def first(self, scheduler: str, topic: Topic) -> str:
+        """Return the words about the first job of this scheduler that has stated the topic, or ''."""
+        return self.table.get(f"{scheduler} {topic}", "")
+
+    def queues(self, scheduler: str) -> list[str]:
+        """Return the queues that this scheduler's waiting jobs have named. A job that names none gives ''."""
+        start = f"{scheduler} queue "
+        return [key.removeprefix(start) for key in self.table if key.startswith(start)]
+
+    def note_applied(self, pods: Iterable[Pod], groups: Sequence[Group], forest: Forest) -> None:
+        """Record the objects of a finished request. A group counts through its pods, which may have come earlier."""
+        if groups:
+            leaves = dict.fromkeys(leaf for group in groups for leaf in forest.leaves_below(group.key))
+            pods = chain(pods, *(forest.pods(leaf).values() for leaf in leaves))
+        for pod in _unlike_the_last(pods):
+            self.note(pod, forest.climb(pod.group_key, _MOST_GROUPS) if pod.group_key else ())
+
+    def note(self, pod: Pod, groups: Sequence[Group]) -> None:
+        """Record what a pod and the ``groups`` above it state. The root is the last group."""
+        table, scheduler = self.table, pod.scheduler_name
+        table.setdefault(f"{scheduler} pods", "yes")
+        if is_namespace_queue(queue := queue_of(groups[0] if groups else pod)):  # even a bound job uses its parent
+            table.setdefault(f"{scheduler} queue {queue}", "")
+        for group in groups:
+            if not is_preemptable(group) and is_preemptable(pod):
+                table.setdefault(f"{scheduler} preemptable", _label(group))
+        if pod.node_name or pod.terminal or (pod.group_key and not groups) or belongs_to_node(pod):
+            return
+        if scheduler in self._profiles or scheduler == VOLCANO:
+            for topic, words in self._of_waiting(pod, groups):
+                table.setdefault(f"{scheduler} {topic}", words)
+
+    def _of_waiting(self, pod: Pod, groups: Sequence[Group]) -> Iterator[tuple[str, str]]:
+        in_sessions = pod.scheduler_name not in self._profiles
+        if groups:
+            yield from _of_leaf(groups[0])
+        if in_sessions:
+            groups = groups[:1]  # Volcano knows no trees
+        elif groups and groups[-1].parent_name:
+            return  # the root is yet to come
+        root = groups[-1] if groups else pod
+        queue = queue_of(root, pod if in_sessions else None)
+        yield f"queue {queue if in_sessions or QUEUE_NAME in root.annotations else ''}", ""
+        for obj in (*groups, pod):
+            if (named := obj.annotations.get(QUEUE_NAME)) and named != queue:
+                yield f"queue {named}", ""
+                what = f"{QUEUE_NAME} names the queue {printable(named)}, but the job is in {printable(queue)}"
+                yield "queueBelowRoot", f"{_label(obj)}: {what}; name the queue on its root, {_label(root)}"
+            elif queue == DEFAULT_QUEUE and (slip := _mistyped_queue(obj.annotations, obj.labels)):
+                yield "queueKey", f"{_label(obj)}: {slip}" + ("" if obj is root else f" on its root, {_label(root)}")
+        # Priorities order nothing until two of them differ.
+        priority = str(root.priority or 0)
+        first_priority, _, first_job = self.first(pod.scheduler_name, "firstPriority").partition(" ")
+        if not first_priority:
+            yield "firstPriority", f"{priority} {_label(root)}"
+        elif priority != first_priority:
+            yield "priority", _label(root) if root.priority else first_job
+
+    def note_workload(self, workload: Expansion) -> None:
+        """Record a queue that a workload's own metadata names in vain. Its pods do not show that."""
+        annotations, labels = (dig(workload.manifest, "metadata", name) or {} for name in ("annotations", "labels"))
+        if not (slip := _mistyped_queue(annotations, labels)):
+            return
+        made = [obj for obj in workload.objects if isinstance(obj, Pod | Group)]
+        pod = next((obj for obj in made if isinstance(obj, Pod)), None)
+        if pod is not None and all(queue_of(obj) == DEFAULT_QUEUE for obj in made):
+            self.table.setdefault(f"{pod.scheduler_name} queueKey", f"{workload.key}: {slip}")
+
+    def forget_queues(self, existing: Container[str], work: Iterable[Pod | Group]) -> None:
+        """Drop the names of the queues that neither exist nor have any of the ``work``."""
+        table, named = self.table, set(map(queue_of, work))
+        for key in list(table):
+            if (name := key.partition(" queue ")[2]) and name not in existing and name not in named:
+                del table[key]
+
+
+def groups_above(pod: Pod, groups: Mapping[EntityKey, Group]) -> list[Group]:
+    """Return the pod's group and its ancestors, as far as they are among ``groups``."""
+    above, key = list[Group](), pod.group_key
+    while key is not None and key in groups and len(above) < _MOST_GROUPS:
+        above.append(groups[key])
+        key = groups[key].parent_key
+    return above
+
+
+def _unlike_the_last(pods: Iterable[Pod]) -> Iterator[Pod]:
+    """Leave out each pod that states the same as the one before it, as most members of a gang do."""
+    last: object = None
+    for pod in pods:
+        state = (not pod.node_name, pod.status.phase)
+        stated = (pod.group_key, pod.scheduler_name, pod.priority, state, pod.owner, pod.annotations, pod.labels)
+        if stated != last:
+            last = stated
+            yield pod
+
+
+def _of_leaf(group: Group) -> Iterator[tuple[Topic, str]]:
+    if group.min_resources and group.workload is None and group.api_group == VOLCANO_API:
+        yield "minResources", _label(group)
+    if group.network_topology or group.sub_groups:
+        yield "networkTopology", _label(group)
+    if group.parent_name:
+        yield "parent", _label(group)
+    if group.topology_key:
+        yield "topology", _label(group)
+
+
+def _mistyped_queue(annotations: Mapping[str, str], labels: Mapping[str, str]) -> str:
+    """Return the words for a queue that is named in a label or under a wrong key, or ''."""
+    for place, entries, keys in (("annotation", annotations, MISTYPED_QUEUE_KEYS), ("label", labels, _QUEUE_LABELS)):
+        for key in entries:
+            if key in keys and entries[key] not in ("", DEFAULT_QUEUE):
+                return f"the {place} {key} selects no queue; use the annotation {QUEUE_NAME}"
+    return ""
+
+
+def _label(obj: Pod | Group) -> str:
+    return f"{type(obj).__name__}/{obj.name}"

@@ -1,0 +1,285 @@
+"""What a user states about queues, jobs and nodes takes effect, or a warning names it."""
+
+import re
+from pathlib import Path
+
+import pytest
+from attrs import evolve, fields_dict
+
+from gangsched import Engine, compare, replay_trace
+from gangsched.host.unheeded.queue_fields import FIELDS, NEED_NO_WARNING
+from gangsched_framework.objects import QUEUE_NAME, Queue
+from gangsched_framework.policies import NodeGroupAffinity
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_queue
+
+GPU, UNIT = "nvidia.com/gpu", 10**9
+NODE = make_node("n").capacity(gpu=8, memory="64Gi", pods=110).obj()
+LIMITED = make_queue("a").capability(gpu=2).obj()
+TEMPLATE = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "app"}]}}
+
+
+def manifest(api, kind, name, meta=None, **rest):
+    return {"apiVersion": api, "kind": kind, "metadata": {"name": name, **(meta or {})}, **rest}
+
+
+def pod(name="p", queue="a"):
+    return make_pod(name).requests(gpu=1).in_queue(queue)
+
+
+def engine_with(*objects, **options):
+    engine = Engine(**options)
+    engine.apply(NODE, *objects)
+    return engine
+
+
+def warnings_of(*objects, policy="drf", **options):
+    return engine_with(*objects, policy=policy, **options).warnings
+
+
+def test_the_checks_know_every_field_of_a_queue():
+    assert {*FIELDS, *NEED_NO_WARNING} == set(fields_dict(Queue))
+
+
+OF_QUEUE = {
+    "state": "Closed",
+    "weight": 3,
+    "capability": {GPU: UNIT},
+    "guarantee": {GPU: 6 * UNIT},
+    "deserved": {GPU: 6 * UNIT},
+    "priority": 9,
+    "parent": "org",
+    "annotations": make_queue("b").hierarchy("root/org/b", "1/3/1").obj().annotations,
+    "affinity": NodeGroupAffinity(required=("other",)),
+}
+
+
+def table_of_the_manual():
+    page = (Path(__file__).parents[3] / "docs/reference/policies.md").read_text(encoding="utf-8")
+    section = page.partition("### What each policy reads")[2].partition("\n#")[0]
+    head, _, *rows = (line for line in section.splitlines() if line.startswith("|"))
+    policies = re.findall("`(.+?)`", head)
+    return {row.split("`")[1]: dict(zip(policies, row.strip("| ").split(" | ")[1:], strict=True)) for row in rows}
+
+
+def contest(policy, field=None):
+    """Two queues want 6 of 8 GPUs each. Return the pods in the order of their bindings, and the warnings."""
+    options = {"policy": policy}
+    if policy == "Capacity":
+        options = {"plugins": ["Capacity"], "plugin_args": {"Capacity.hierarchical": True}}
+    queues = [Queue("root"), Queue("a"), Queue("b", **({field: OF_QUEUE[field]} if field in OF_QUEUE else {}))]
+    queues += [make_queue("org").capability(gpu=1).obj()] if field == "parent" else []
+    pods = [pod(f"{queue}{n}", queue) for queue in "ab" for n in range(6)]
+    pods[2] = pod("a2", "b" if field == "queue-name" else "a")
+    pods[5] = pod("a5").priority(9 * (field == "spec.priority"))
+    scheduler = "volcano" if policy == "volcano" else "default-scheduler"
+    engine = engine_with(queues, [each.scheduler(scheduler).obj() for each in pods], **options)
+    engine.run()
+    return list(engine.bindings), engine.warnings
+
+
+def test_the_manual_has_a_row_for_every_field():
+    assert set(table_of_the_manual()) == {*FIELDS, "queue-name", "spec.priority"}
+
+
+@pytest.mark.parametrize("policy", table_of_the_manual()["state"])
+def test_the_manual_says_what_a_policy_reads(policy):
+    plain, of_plain = contest(policy)
+    assert len(of_plain) == (policy == "kube")
+    words = {"annotations": "hierarchy", "queue-name": "the queue is not", "spec.priority": "its priority"}
+    for field, cells in table_of_the_manual().items():
+        bound, warnings = contest(policy, field)
+        named = sum(words.get(field, field) in text for text in warnings)
+        assert {(True, 0): "yes", (False, 1): "warns", (False, 0): "no"}[bound != plain, named] == cells[policy], field
+
+
+def test_the_annotations_that_a_warning_offers_give_hdrf_the_hierarchy():
+    pods = [pod(f"{queue}{n}", queue).obj() for queue in "ab" for n in range(8)]
+    engine = engine_with(Queue("org", weight=3), Queue("a"), child := Queue("b", parent="org"), pods, policy="hdrf")
+    (warning,) = engine.warnings
+    engine.apply(evolve(child, annotations=dict(re.findall(r"(volcano\.sh/\S+): (\S+)", warning))))
+    engine.run()
+    assert (sum("/b" in key for key in engine.bindings), engine.warnings) == (6, [])
+
+
+def test_equal_values_and_what_volcano_writes_itself_cause_no_warning():
+    default = make_queue("default").hierarchy("root/default", "1/1").parent("root").priority(3).obj()
+    root = Queue("root", capability={"attachable-volumes": UNIT}, guarantee={GPU: UNIT})
+    pods = [pod(name, name).priority(5).obj() for name in ("a", "default")]
+    assert warnings_of(root, default, Queue("a", priority=3, affinity=NodeGroupAffinity()), pods) == []
+
+
+@pytest.mark.parametrize("policy", ["kube", "drf"])
+def test_a_limit_of_the_queue_default_is_named(policy):
+    (warning,) = warnings_of(evolve(LIMITED, name="default"), make_pod("p").obj(), policy=policy)
+    assert warning.startswith("Queue/default: spec.capability")
+
+
+def test_the_guarantee_of_an_idle_queue_is_named():
+    (warning,) = warnings_of(make_queue("idle").guarantee(gpu=4).obj(), make_pod("p").obj())
+    assert warning.startswith("Queue/idle: spec.guarantee")
+
+
+@pytest.mark.parametrize(
+    ("amounts", "words"),
+    [
+        ({GPU: 4}, "make_queue"),
+        ({"memory": 8 * 2**30}, "make_queue"),
+        ({"gpu": UNIT}, f"write {GPU}"),
+        ({"nvidia.com/gpus": UNIT}, f"write {GPU}"),
+        ({"requests.cpu": UNIT}, "write cpu"),
+        ({"cpu": UNIT // 1000, GPU: 0, "amd.com/gpu": UNIT, "memory": 2**20 * UNIT}, None),
+    ],
+)
+def test_a_slip_in_an_amount_is_named(amounts, words):
+    warnings = warnings_of(Queue("a", capability=amounts), policy="proportion")
+    assert [words in text for text in warnings] == [True] * bool(words)
+
+
+class OwnFilter:
+    def filter(self, state, pod, node):
+        return None
+
+
+class OwnScore:
+    def score(self, state, pod, node):
+        return 0
+
+
+@pytest.mark.parametrize(("plugin", "count"), [(OwnFilter, 0), (OwnScore, 1)])
+def test_no_claim_is_made_about_a_plugin_that_could_enforce_a_limit(plugin, count):
+    assert len(warnings_of(LIMITED, pod().obj(), plugins=[plugin])) == count
+
+
+def tree(of_root, of_pod):
+    root = make_composite_pod_group("t").min_group_count(1).in_queue(of_root)
+    return [root.obj(), make_pod_group("g").min_count(1).parent("t").obj(), pod("p", of_pod).in_group("g").obj()]
+
+
+@pytest.mark.parametrize("order", [list, reversed])
+@pytest.mark.parametrize("of_pod", "ab")
+def test_a_queue_below_the_root_is_named_in_any_order(order, of_pod):
+    engine = engine_with(Queue("a"), Queue("b"), policy="drf")
+    for obj in order(tree("a", of_pod)):
+        engine.apply(obj)
+    assert ["on its root, CompositePodGroup/t" in text for text in engine.warnings] == [True] * (of_pod == "b")
+
+
+def test_a_job_that_moves_to_another_queue_in_one_request_does_not_contradict_itself():
+    engine = engine_with(Queue("a"), Queue("b"), tree("a", "a"), policy="drf")
+    engine.apply(tree("b", "b"))
+    assert engine.warnings == []
+
+
+@pytest.mark.parametrize("meta", [{"labels": {QUEUE_NAME: "a"}}, {"annotations": {"volcano.sh/queue": "a"}}])
+def test_a_queue_under_a_wrong_key_is_named(meta):
+    job = manifest("batch/v1", "Job", "j", meta, spec={"template": TEMPLATE})
+    for obj in (job, manifest("v1", "Pod", "p", meta, **TEMPLATE)):
+        (warning,) = warnings_of(Queue("a"), obj)
+        assert "selects no queue" in warning
+
+
+def test_the_protection_of_a_group_is_named_under_reclaim():
+    group = make_pod_group("g").min_count(1).annotation("volcano.sh/preemptable", "false").obj()
+    (warning,) = warnings_of(group, make_pod("p").in_group("g").node("n").obj(), plugins=["Reclaim"])
+    assert "preemptable is not honoured on a group" in warning
+
+
+def test_a_built_group_gets_the_warnings_of_its_manifest():
+    group = make_pod_group("g").min_count(1).preemption_policy("Never")
+    group = group.annotation("gangsched.dev/time-limit", "1h").label("gangsched.dev/duration", "1h").obj()
+    assert len(warnings_of(group)) == len(warnings_of(group, manifest("v1", "Namespace", "other"))) == 3
+
+
+def test_a_warning_outlasts_its_job_in_a_fork_and_a_checkpoint(tmp_path):
+    engine = engine_with(LIMITED, tree("a", "a"), policy="drf")
+    engine.run()
+    engine.finish("t")
+    engine.save(tmp_path / "saved")
+    assert len(engine.warnings) == 1
+    assert engine.warnings == engine.fork().warnings == Engine.load(tmp_path / "saved").warnings
+
+
+def test_kueue_takes_over_a_limit_and_names_what_it_drops():
+    (warning,) = warnings_of(evolve(LIMITED, deserved={GPU: UNIT}), pod().obj(), policy="kueue")
+    assert "drops the spec.deserved" in warning
+
+
+def test_a_limit_is_named_if_no_plugin_of_volcano_reads_it():
+    config = {"actions": "enqueue, allocate", "tiers": [{"plugins": [{"name": "gang"}, {"name": "predicates"}]}]}
+    (warning,) = engine_with(LIMITED, pod().scheduler("volcano").obj(), config=config).warnings
+    assert "add the plugin proportion" in warning
+
+
+def test_a_configured_sort_is_named_while_it_serves_no_pod():
+    config = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    config["profiles"] = [{"plugins": {"queueSort": {"enabled": [{"name": "DRF"}]}}}]
+    engine = engine_with(make_pod("p").scheduler("volcano").obj(), config=config)
+    assert ["(DRF) has no effect" in text for text in engine.warnings] == [True]
+    engine.apply(make_pod("own").obj())
+    assert engine.warnings == []
+
+
+ROWS = [{"name": f"j{n}", "submit": n, "duration": 60, "gpus": 1, "queue": "a", "priority": n} for n in range(4)]
+AS_MANIFEST = manifest("scheduling.volcano.sh/v1beta1", "Queue", "a", spec={"capability": {GPU: 2}})
+
+
+def test_both_paths_of_a_replay_give_the_same_warnings():
+    options = {"policy": "drf", "queues": [AS_MANIFEST], "quiet": True}
+    fast, full = (replay_trace(ROWS, "1x8gpu", full_engine=each, **options).summary for each in (False, True))
+    assert fast["warnings"] == full["warnings"]
+    assert len(fast["warnings"]) == 2
+
+
+def test_a_comparison_says_which_runs_a_warning_concerns():
+    notes, policies = [], ["drf", "hdrf", "proportion"]
+    compare(ROWS, "1x8gpu", policies=policies, queues=[AS_MANIFEST], on_note=notes.append, processes=1)
+    assert [line.endswith("(under drf, hdrf)") for line in notes if "capability" in line] == [True]
+
+
+def test_whatif_names_a_slip_that_its_change_brings():
+    result = engine_with(policy="proportion").whatif(add=Queue("a", capability={GPU: 4}))
+    assert any("make_queue" in text for text in result.warnings)
+
+
+def edit(meta=None, **rest):
+    return manifest("v1", "Node", "n", meta, **rest)
+
+
+def test_a_status_that_drops_the_pods_is_named():
+    engine = engine_with()
+    engine.apply(edit(status={"conditions": [{"type": "Ready", "status": "True"}]}))
+    assert [text.startswith("Node/n: its new status has no `pods`") for text in engine.warnings] == [True]
+
+
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_a_taint_that_would_evict_is_named_outside_whatif(is_busy):
+    engine = engine_with([make_pod("p").node("n").obj()] * is_busy)
+    tainted = edit(spec={"taints": [{"key": "broken", "effect": "NoExecute"}]})
+    assert not any("NoExecute" in text for text in engine.whatif(add=tainted).warnings)
+    engine.apply(tainted)
+    assert ["NoExecute" in text for text in engine.warnings] == [True] * is_busy
+
+
+@pytest.mark.parametrize(
+    ("update", "count"),
+    [
+        (edit({"labels": {"a": "b"}}), 1),
+        (edit(spec={"taints": [{"key": "a", "effect": "NoSchedule"}]}), 1),
+        (edit({"labels": {"a": "b"}}, spec={"unschedulable": False}), 0),
+        (edit(), 0),
+        (NODE, 0),
+    ],
+)
+def test_an_edit_that_also_reopens_a_drained_node_is_named(update, count):
+    engine = engine_with()
+    engine.drain("n")
+    engine.apply(update)
+    assert ["lifts its cordon" in text for text in engine.warnings] == [True] * count
+
+
+@pytest.mark.parametrize(("timeout", "count"), [("1d", 1), ("300", 1), ("5m", 0), ("-5m", 0), ("+5m", 0), ("0", 0)])
+def test_a_timeout_that_go_cannot_parse_is_named(timeout, count):
+    policies = [{"event": "PodFailed", "action": "RestartJob", "timeout": timeout}]
+    spec = {"tasks": [{"name": "t", "replicas": 1, "template": TEMPLATE, "policies": policies}]}
+    warnings = engine_with(manifest("batch.volcano.sh/v1alpha1", "Job", "j", spec=spec)).warnings
+    assert ["spec.tasks[0].policies[0].timeout" in text for text in warnings] == [True] * count
