@@ -159,8 +159,8 @@ def _note_cause(cluster: Cluster, wait: Wait) -> None:
     if goal.pending or goal.group:
         finding = diagnose(cluster, goal)
         cause = finding.cause or BACKOFF
-        # An earlier example of the same cause must not hide that only the order of its children keeps the job waiting.
-        if cause not in wait.examples or BY_AGE in finding.summary:
-            wait.examples[cause] = finding.summary
+        first = wait.examples.setdefault(cause, finding.summary)
+        if BY_AGE in finding.summary and BY_AGE not in first:
+            wait.examples[cause] += f" Later, it would fit {BY_AGE}."
         if not wait.changes or wait.changes[-1][1] != cause:
             wait.changes.append((cluster.core.now, cause))

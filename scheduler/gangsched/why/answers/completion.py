@@ -93,7 +93,7 @@ def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: boo
     yield bypassed_gang(given, job)
     yield from (line for line in hindrances if line[1:].removesuffix(".") not in answer.summary)
     yield too_few_bound(given, after_run, job)
-    yield from _child_order(case)
+    yield from _child_order(case, answer)
     yield from answer.details
     if case.is_named and answer.cause in (*OF_ROOM, "queue"):
         yield unoffered_devices(given, case.goal.pending)
@@ -108,9 +108,9 @@ def _details(case: Case, answer: Answer, hindrances: list[str], *, observed: boo
         yield from only_in_model(given, after_run, answer.cause)
 
 
-def _child_order(case: Case) -> Iterator[str]:
+def _child_order(case: Case, answer: Answer) -> Iterator[str]:
     for job in case.jobs:
-        if sentence := case.question.starts_by_age.get(job.name):
+        if (sentence := case.question.starts_by_age.get(job.name)) and sentence not in answer.summary:
             yield sentence if len(case.jobs) == 1 else f"{job.name}: {sentence}"
 
 

@@ -14,6 +14,7 @@ from gangsched.why.causes.admission import unlisted_kind
 from gangsched.why.causes.members import shortfall
 from gangsched.why.causes.not_started import stuck_in_kubelet
 from gangsched.why.diagnosis import before_attempt, diagnose
+from gangsched.why.evidence.child_order import NO_FIT
 from gangsched.why.evidence.landing import landing_lines
 from gangsched.why.evidence.observed import blame_controller, disagreement, is_observed, left_out, never_created
 from gangsched.why.evidence.victims import victim_lines, victims_of
@@ -90,4 +91,7 @@ def starts_only_in_model(case: Case) -> Answer | None:
     goal, after_run = case.goal, case.after_run
     if not (is_observed(case.given, goal.job) and goal.is_met(after_run.jobs.index, after_run.jobs)):
         return None
-    return _answer(case, disagreement(case.question.as_read, goal, victims_of(after_run, [goal.job], case.pods)))
+    finding = disagreement(case.question.as_read, goal, victims_of(after_run, [goal.job], case.pods))
+    if (by_age := case.question.starts_by_age.get(goal.job.name, "")).startswith(NO_FIT):
+        finding = Finding(finding.cause, f"{finding.summary} {by_age}")  # this replaces the guesses at a reason
+    return _answer(case, finding)

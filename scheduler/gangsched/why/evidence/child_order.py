@@ -17,6 +17,7 @@ from gangsched_framework.objects import EntityKey, PodStatus
 from gangsched_framework.state.hierarchy import Forest
 
 BY_AGE = "if children went by age, as in kube-scheduler 1.37 (childOrder: creation), and not by name"
+NO_FIT = "The tree would not fit"
 
 
 def tree_by_age(cluster: Cluster, job: Job) -> PodGroupInfo | None:
@@ -72,7 +73,7 @@ def _difference(cluster: Cluster, by_name: Evaluation, by_age: Evaluation) -> st
     """Return a clause on the children that start in only one of the orders, or ''."""
     ours, theirs = _placed_leaves(by_name), _placed_leaves(by_age)
     if ours and isinstance(by_age, GroupResult) and not by_age.ok:
-        return "The tree would not fit"
+        return NO_FIT
     gained = listed(sorted(key.name for key in theirs - ours if not cluster.jobs.started(key)))
     lost = listed(sorted(key.name for key in ours - theirs if cluster.jobs.started(key)))
     if gained:

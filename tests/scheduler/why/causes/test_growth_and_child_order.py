@@ -12,7 +12,7 @@ from gangsched_framework.objects import QUEUE_NAME, Pod, Queue
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod_group, make_pods
 from gangsched_framework.volcano import Limit
 from tests.scheduler.why import manifests
-from tests.scheduler.why.readings import composite, gang
+from tests.scheduler.why.readings import at, composite, diagnosis, gang, snapshot
 
 BY_AGE = "if children went by age, as in kube-scheduler 1.37 (childOrder: creation), and not by name."
 
@@ -160,4 +160,15 @@ def test_a_replay_names_the_order_although_the_tree_first_waited_for_a_busy_rack
     trace, watch = tmp_path / "trace.jsonl", WaitWatch(["job"])
     trace.write_text("\n".join(map(json.dumps, [{"gangsched_trace": 1}, *events])), encoding="utf-8")
     replay_trace(trace, on_instant=watch)
-    assert watch.waits["job"].examples["topology"].endswith(f"It would fit {BY_AGE}")
+    assert watch.waits["job"].examples["topology"].endswith(f"fits 2. Later, it would fit {BY_AGE}")
+
+
+def test_the_order_explains_why_a_cluster_has_not_started_what_the_model_would():
+    objects = [manifests.node(name, gpus, {"rack": name}) for name, gpus in (("n1", 3), ("n2", 2))]
+    objects += [composite("job", 2), *gang(1, name="watch", parent="job")]
+    objects += gang(1, 1, 1, name="train", parent="job", label="rack")
+    for second, each in enumerate(objects):
+        each["metadata"] |= {"uid": f"u{second}", "resourceVersion": "1", "creationTimestamp": at(f"11:00:{second:02}")}
+    assert diagnosis(*snapshot(*objects)) == [
+        f"unknown: it waits in the cluster, but the model would start it now. The tree would not fit {BY_AGE}"
+    ]
