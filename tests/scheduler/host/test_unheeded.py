@@ -110,7 +110,7 @@ def test_equal_values_and_what_volcano_writes_itself_cause_no_warning():
 
 @pytest.mark.parametrize("policy", ["kube", "drf"])
 def test_a_limit_of_the_queue_default_is_named(policy):
-    (warning,) = warnings_of(evolve(LIMITED, name="default"), make_pod("p").obj(), policy=policy)
+    (warning,) = warnings_of(Queue("default", capability={GPU: UNIT}), make_pod("p").obj(), policy=policy)
     assert warning.startswith("Queue/default: spec.capability")
 
 
@@ -133,6 +133,22 @@ def test_the_guarantee_of_an_idle_queue_is_named():
 def test_a_slip_in_an_amount_is_named(amounts, words):
     warnings = warnings_of(Queue("a", capability=amounts), policy="proportion")
     assert [words in text for text in warnings] == [True] * bool(words)
+
+
+def test_text_in_an_amount_that_no_sort_reads_is_named():
+    (warning,) = warnings_of(Queue("a", capability={"memory": "8Gi"}))
+    assert "make_queue" in warning
+
+
+@pytest.mark.parametrize("parent", ["root", "org"])
+def test_an_inherited_state_is_blamed_on_the_parent(parent):
+    (warning,) = warnings_of(Queue(parent, state="Closed"), Queue("a", parent=parent), pod().obj(), policy="fifo")
+    assert f"its parent {parent} is Closed" in warning
+
+
+def test_a_mistyped_duration_of_a_built_pod_is_named():
+    (warning,) = warnings_of(make_pod("p").annotation("gangsched.dev/duraton", "1h").obj())
+    assert "did you mean gangsched.dev/duration?" in warning
 
 
 class OwnFilter:

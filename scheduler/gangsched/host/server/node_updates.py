@@ -133,7 +133,7 @@ def unheeded_taint(current: Node, new: Node, pods: Callable[[], Iterable[Pod]]) 
 
     A server that reports such a node will report the evictions too.
     """
-    for taint in () if is_server_uid(new.uid) else new.taints:
+    for taint in () if new.uid and is_server_uid(new.uid) else new.taints:
         if taint.effect == "NoExecute" and taint not in current.taints:
             staying = (pod for pod in pods() if not pod.deleting and not belongs_to_node(pod))
             if not all(tolerated(taint, pod.spec.tolerations) for pod in staying):

@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Any
 
+from gangsched.documents.errors import is_near_miss
 from gangsched.manifests.objects.groups import warn_of_gated_policy
 from gangsched.manifests.reading.context import Context
-from gangsched.manifests.reading.own_annotations import fault_of_duration, warn_of_duration_label, warn_of_unread
+from gangsched.manifests.reading.own_annotations import (
+    PREFIX,
+    fault_of_duration,
+    warn_of_duration_label,
+    warn_of_unread,
+)
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.durations import DURATION, TIME_LIMIT
 from gangsched_framework.job_columns import ROW
@@ -47,12 +54,21 @@ def warn_as_a_reader_would(context: Context, sources: Iterable[Any]) -> None:
         if DURATION in obj.labels:
             _name(context, obj)
             warn_of_duration_label(context)
-        if TIME_LIMIT in obj.annotations and not isinstance(obj, Pod):
-            _name(context, obj)
-            warn_of_unread(context, type(obj).__name__, {TIME_LIMIT: ""})
+        for key in obj.annotations:
+            if _is_unread(key, kind := type(obj).__name__):
+                _name(context, obj)
+                warn_of_unread(context, kind, {key: ""})
         if obj.preemption_policy == "Never" and not isinstance(obj, Pod) and not obj.priority_class_name:
             _name(context, obj)
             warn_of_gated_policy(context)
+
+
+@lru_cache(maxsize=256)
+def _is_unread(key: str, kind: str) -> bool:
+    """Return whether an annotation is a group's time limit, or a mistyped duration or time limit."""
+    if key in (DURATION, TIME_LIMIT):
+        return key == TIME_LIMIT and kind != "Pod"
+    return key.startswith(PREFIX) and (is_near_miss(key, DURATION) or is_near_miss(key, TIME_LIMIT))
 
 
 def _name(context: Context, obj: Pod | Group) -> None:

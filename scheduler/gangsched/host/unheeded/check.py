@@ -138,7 +138,8 @@ class Check:
         named, default = set(self._statements.queues(scheduler)), self._queues.get(DEFAULT_QUEUE)
         is_fair = profile.fair_order is not None
         # An ordinary pod of kube-scheduler is not meant for the queue that Volcano has made, or serves.
-        is_meant = default is not None and has_limit(default) and not (is_server_uid(default.uid) or self._core.volcano)
+        is_volcanos = self._core.volcano or (default and default.uid and is_server_uid(default.uid))
+        is_meant = default is not None and has_limit(default) and not is_volcanos
         if "" in named and (is_fair or is_meant or scheduler == VOLCANO):
             named.add(DEFAULT_QUEUE)
         used = [queue for name, queue in self._queues.items() if name in named]

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import cached_property
+from numbers import Number
+from typing import Any
 
-from gangsched.documents.errors import closest, is_near_miss, printable
+from gangsched.documents.errors import closest, describe, is_near_miss, printable
 from gangsched.host.unheeded.queue_fields import AMOUNTS, about
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Node, Queue
@@ -48,9 +50,11 @@ class AmountCheck:
                 return f"spec.{field} names the resource {printable(name)}, which no node offers; {fix}"
         return ""
 
-    def _wrong_unit(self, field: str, amounts: Mapping[str, int]) -> str:
+    def _wrong_unit(self, field: str, amounts: Mapping[str, Any]) -> str:
         for name, amount in amounts.items():
             builder = f"Queue(...) takes nano-units, so in Python use make_queue(name).{field}(...)"
+            if not isinstance(amounts[name], Number):  # a sort that reads the field refuses it
+                return f"spec.{field} has {describe(amount)} for {printable(name)}, which is no number; {builder}"
             if 0 < amount < _MILLI:
                 return f"spec.{field} is only {amount} billionths of one {printable(name)}; {builder}"
             if name == MEMORY and 0 < amount * _TINY_PART <= self._most_memory * _UNIT:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from gangsched.engine.cluster.closed_queues import closing_queue
 from gangsched.manifests.objects.queues import HIERARCHY, HIERARCHY_WEIGHTS
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import Queue
@@ -132,7 +133,7 @@ def _has_hierarchy(queue: Queue) -> bool:
 
 
 def _unread_states(used: Sequence[Queue], queues: Mapping[str, Queue]) -> Iterator[tuple[Field, list[Queue]]]:
-    closed = [(queue, closer) for queue in used if (closer := _highest_closed(queue, queues))]
+    closed = [(queue, closer) for queue in used if (closer := _closer_of(queue, queues))]
     for first, closer in closed[:1]:
         who = "the queue" if closer is first else f"its parent {closer.name}"
         yield FIELDS["state"]._replace(path=f"status.state ({who} is {closer.state})"), [each for each, _ in closed]
@@ -143,7 +144,7 @@ def _unread_parents(
 ) -> Iterator[tuple[Field, list[Queue]]]:
     """Yield the parents' amounts if they have any, and else the hierarchy. A closed parent takes effect."""
     field = FIELDS["parent"]
-    children = [each for each in used if each.parent not in ("", ROOT_QUEUE) and not _highest_closed(each, queues)]
+    children = [each for each in used if each.parent not in ("", ROOT_QUEUE) and not _closer_of(each, queues)]
     if limited := [child for child in children if _parents_amount(child, queues)]:
         yield field._replace(path=_parents_amount(limited[0], queues), is_limit=True), limited
     elif not has_hdrf and children:
@@ -165,8 +166,9 @@ def _as_annotations(queue: Queue, queues: Mapping[str, Queue]) -> str:
     return f"annotate the queue with {HIERARCHY}: {path} and {HIERARCHY_WEIGHTS}: {weights}"
 
 
-def _highest_closed(queue: Queue, queues: Mapping[str, Queue]) -> Queue | None:
-    return next((each for each in reversed(_path_up(queue, queues)) if each.state != "Open"), None)
+def _closer_of(queue: Queue, queues: Mapping[str, Queue]) -> Queue | None:
+    """Return the Queue whose state keeps jobs out of this one, or None."""
+    return closing_queue(queue, queues) or (None if queue.state == "Open" else queue)
 
 
 def _path_up(queue: Queue, queues: Mapping[str, Queue]) -> list[Queue]:
