@@ -161,3 +161,10 @@ def test_a_field_that_cannot_be_written_is_named(obj, field):
 def test_any_other_type_gets_the_error_that_json_expects(other, text):
     with pytest.raises(TypeError, match=text):
         json.dumps(other, default=to_manifest)
+
+
+@pytest.mark.parametrize("memory", ["1.1Gi", "0.3Gi", "1.5Gi", "15.6Gi", "2.5Ti", "512Mi", "1000Mi", "8G", "1234567"])
+def test_a_size_is_written_as_it_was_given(memory):
+    (container,) = to_manifest(make_pod("p").requests(cpu=0.1234, memory=memory).obj())["spec"]["containers"]
+    assert container["resources"]["requests"] == {"cpu": "0.1234", "memory": memory}
+    assert to_manifest(make_node("n").capacity(memory=memory).obj())["status"]["allocatable"] == {"memory": memory}

@@ -13,6 +13,7 @@ from gangsched.manifests.writing.parts import (
     UNSPECIFIED,
     Json,
     Writable,
+    byte_size,
     filled,
     metadata,
     present,
@@ -36,7 +37,8 @@ from gangsched_framework.objects import (
 from gangsched_framework.plain import plain_document
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.policies import NodeGroupAffinity, require_nano_units
-from gangsched_framework.resources import PODS, REQUESTED, quantity
+from gangsched_framework.quantity import UNIT
+from gangsched_framework.resources import PODS, REQUESTED, in_bytes, quantity
 
 
 def to_manifest(obj: object) -> dict[str, Any]:
@@ -95,7 +97,11 @@ def _allocatable(node: Node) -> dict[str, str] | None:
     if resources_from_amounts(node.written_allocatable) == amounts:
         return quantities(node.written_allocatable)
     names = (*filter(amounts.get, (*REQUESTED, PODS)), *amounts.scalars)
-    return {name: quantity(name, int(amounts.get(name))) for name in names}
+    return {name: _stored_quantity(name, int(amounts.get(name))) for name in names}
+
+
+def _stored_quantity(resource: str, amount: int) -> str:
+    return byte_size(amount * UNIT, rounded_to=UNIT) if in_bytes(resource) else quantity(resource, amount)
 
 
 def _kube_group(group: Group) -> Json:

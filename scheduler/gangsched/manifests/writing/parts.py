@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from decimal import Decimal
 from typing import Any
 
 from attrs import fields, has
@@ -17,7 +18,7 @@ from gangsched_framework.hypernodes import NetworkTopology
 from gangsched_framework.objects import Condition, Group, Node, Pod, Queue, Taint
 from gangsched_framework.pod_spec import LabelSelector, NodeAffinity
 from gangsched_framework.quantity import UNIT, Format, Quantity
-from gangsched_framework.resources import in_bytes, quantity
+from gangsched_framework.resources import MEMORY, in_bytes, quantity
 from gangsched_framework.values import Unset
 
 Writable = Node | Pod | Group | Queue
@@ -98,14 +99,32 @@ def _in_api_form(value: object, entries: Json) -> Json:
 
 def quantities(nano_units: Mapping[str, int] | None) -> dict[str, str] | None:
     """Write exact amounts, such as ``8Gi`` and ``500m``."""
-    return None if nano_units is None else {name: _quantity(name, amount) for name, amount in nano_units.items()}
+    return None if nano_units is None else {name: _quantity(name, int(each)) for name, each in nano_units.items()}
 
 
 def _quantity(resource: str, nano_units: int) -> str:
-    units, fraction = divmod(int(nano_units), UNIT)
-    if fraction:
-        return Quantity(int(nano_units), Format.DECIMAL).canonical
-    return quantity(resource, units) if in_bytes(resource) else str(units)
+    if in_bytes(resource):
+        return byte_size(nano_units)
+    if nano_units % UNIT and nano_units % (UNIT // 1000) == 0:
+        return Quantity(nano_units, Format.DECIMAL).canonical
+    return _decimal(nano_units)
+
+
+def byte_size(nano_units: int, rounded_to: int = 1) -> str:
+    """Write bytes as the shortest text that gives them when it is rounded up to a multiple of ``rounded_to``.
+
+    The API's own form of ``1.1Gi`` is ``1181116006400m``, which nobody would write.
+    """
+    texts = [_decimal(nano_units) if nano_units % UNIT else quantity(MEMORY, nano_units // UNIT)]
+    for power, suffix in enumerate(("Ki", "Mi", "Gi", "Ti"), 1):
+        thousandths, rest = divmod(nano_units, 1024**power * UNIT // 1000)
+        if rest < rounded_to:
+            texts.append(_decimal(thousandths * UNIT // 1000) + suffix)
+    return min(texts, key=len)
+
+
+def _decimal(nano_units: int) -> str:
+    return format(Decimal(f"{nano_units}e-9"), "f").rstrip("0").rstrip(".")
 
 
 def timestamp(time: int | None) -> str | None:
