@@ -68,6 +68,8 @@ class TraceEvent:
     """If set, the pod does not arrive at ``time``, but when the next pod of this controller has ended."""
     dependents: tuple[Identity, ...] | None = None
     """Set if a deleted group takes all below it along. It has the pods and groups that the trace has added there."""
+    is_implied: bool = False
+    """Whether this is the deletion that an update with a new uid implies. The object may be gone already."""
 
 
 @frozen

@@ -91,3 +91,25 @@ def test_the_advice_for_a_duration_as_a_number_works(key, number):
         replay((0, "add", pod))
     pod["metadata"]["annotations"][key] = f"{number}s"
     assert replay((0, "add", pod))[0].bindings
+
+
+def test_the_fix_for_unix_times_keeps_the_events_in_order():
+    (note,) = replay((50, "add", POD.obj()), (UNIX, "delete", "web"))[1]
+    assert f"subtract {UNIX - 50} " in note
+
+
+def test_a_new_uid_gets_no_warning_if_the_replay_has_deleted_the_old_object():
+    def gang(uid):
+        group = make_pod_group("g").min_count(1).annotation("gangsched.dev/delete-when-finished", "true")
+        return [group.uid(f"group-{uid}").obj(), POD.in_group("g").uid(uid).obj()]
+
+    result, notes = replay((0, "add", gang("one")), (150, "update", gang("two")))
+    assert (stays(result), notes) == ([(0, 100), (150, 250)], [])
+
+
+def test_a_new_uid_gets_no_warning_if_a_deadline_has_ended_the_old_pod():
+    first = to_manifest(POD.uid("one").obj())
+    first["spec"]["activeDeadlineSeconds"] = 10
+    result, notes = replay((0, "add", first), (50, "update", POD.uid("two").obj()))
+    assert stays(result)[-1] == (50, 150)
+    assert not [note for note in notes if "skipped" in note]

@@ -47,6 +47,8 @@ class Client(Observer):
 
     def send(self, event: TraceEvent) -> int:
         """Returns the number of objects that the event has changed."""
+        if event.is_implied and event.identity not in self.known:
+            return 0
         if self._api.workloads.removed_by and event.verb != "add" and (remover := self._remover_of(event)):
             self._skip_removed(event, remover)
             return 0
@@ -74,7 +76,8 @@ class Client(Observer):
 
     def _skip_removed(self, event: TraceEvent, remover: str) -> None:
         problem = at(event.identity, invalid(self._api.workloads.why_removed(remover)))
-        self._complaints.warn(event.line, problem, "the event is skipped")
+        if not event.is_implied:
+            self._complaints.warn(event.line, problem, "the event is skipped")
         if event.verb == "delete" and event.identity in self.known:  # the trace may use the name again
             self._api.remove(self.known[event.identity])
 

@@ -11,7 +11,7 @@ from gangsched.traces.tables.cells import UNIX_FROM
 from gangsched.traces.times import LATEST, SECOND, parse_duration, parse_seconds
 from gangsched_framework.errors import InputError
 
-UNIX_TIME_EFFECT = "the years before it count in the length of the replay, and in means over time such as utilisation"
+UNIX_TIME_EFFECT = "the years before it count in the length of the replay, and in the utilisation of any older node"
 _EXPECTED = "a number of seconds, a duration such as 90s, or a date"
 _DATE = re.compile(r"(\d{4}-\d\d-\d\d)(?:[Tt ](\d\d:\d\d)(:[\d.,]+)? ?([Zz]|[+-]\d\d:?\d\d)?)?")
 _TIME_OF_DAY = re.compile(r"\d\d:\d\d")
@@ -44,7 +44,7 @@ def unix_time_slip(previous: int, time: int, start: str) -> InputError | None:
     """Return the fault of the event at which a trace jumps to what must be Unix times, or None."""
     if not previous < UNIX_FROM * SECOND <= time - previous:
         return None
-    fix = f"subtract {time // SECOND} from this t and all later ones"
+    fix = f"subtract {(time - previous) // SECOND} from this t and all later ones"
     if start:
         fix += ", or write dates and move the header's start to the first of them"
     return invalid(f"this looks like a Unix time, but t counts from the start of the trace; {fix}", "t")

@@ -180,8 +180,7 @@ class NativeObjects:
         current = self._newest.get(identity)
         if event.verb == "update" and current is not None:
             if _replaces(current, obj):
-                # The replay may have removed the old object already, which must not keep the new one out.
-                yield evolve(event, verb="delete", obj=None, optional=True)
+                yield evolve(event, verb="delete", obj=None, optional=True, is_implied=True)
                 self._optional.discard(identity)
                 event, current = evolve(event, verb="add"), None
             elif isinstance(obj, Pod | Group) and uid_on_server(current) and not uid_on_server(obj):
