@@ -13,7 +13,7 @@ from typing import Any
 
 import numpy as np
 
-from gangsched.checkpoint.older_nodes import with_users_taints
+from gangsched.checkpoint.older_nodes import record_users_taints
 from gangsched.checkpoint.schema import stored_types, unknown_name
 from gangsched.config import FeatureGates
 from gangsched_framework.custom_objects import ReadOnlyDict
@@ -150,7 +150,10 @@ def decode(document: Mapping[str, Any]) -> Any:
 
     for item in document["objects"]:
         objects.append(value(item))  # noqa: PERF401 (each may refer to those before it)
-    return value(document["state"])
+    state = value(document["state"])
+    if "last_applied" not in document["types"].get("Node", ()):
+        record_users_taints(objects, state)
+    return state
 
 
 def _constructor(name: str, fields: list[str]) -> Callable[[list[Any]], Any]:
@@ -159,10 +162,4 @@ def _constructor(name: str, fields: list[str]) -> Callable[[list[Any]], Any]:
     if unknown := [field for field in fields if field not in stored.fields]:
         raise unknown_name(f"{name}.{unknown[0]}")
     arguments = [stored.fields[field] for field in fields]
-
-    def build(items: list[Any]) -> Any:
-        return stored.cls(**dict(zip(arguments, items, strict=True)))
-
-    if name == "Node" and "last_applied" not in fields:
-        return lambda items: with_users_taints(build(items))
-    return build
+    return lambda items: stored.cls(**dict(zip(arguments, items, strict=True)))

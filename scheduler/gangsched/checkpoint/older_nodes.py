@@ -2,23 +2,37 @@
 
 from __future__ import annotations
 
-from attrs import evolve
+from collections.abc import Container, Mapping, Sequence
 
 from gangsched.manifests.objects.pools import HOSTNAME
+from gangsched.manifests.reading.unchecked import dig
 from gangsched_framework.node_edits import LastApplied
-from gangsched_framework.objects import Node
+from gangsched_framework.objects import Node, Pool, Taint
 from gangsched_framework.pool_nodes import POOL_NAME
 from gangsched_framework.uids import is_server_uid
 
 
-def with_users_taints(node: Node) -> Node:
-    """Return the node with its taints recorded as the user's, so that an edit lifts them as it did in that release.
+def record_users_taints(objects: Sequence[object], state: object) -> None:
+    """Record on each node which taints are the user's, so that an edit lifts them as it did in that release.
 
-    An edit then replaced all labels. So a node that still has the labels of its server or pool counts as unedited.
+    The nodes change in place, because they have just been decoded and ``state`` refers to each from several places.
     """
-    is_from_server = is_server_uid(node.uid)
-    is_unedited = POOL_NAME in node.labels or (is_from_server and HOSTNAME in node.labels)
-    is_users_manifest = bool(node.written_allocatable) and not is_from_server  # all of it is the user's anyway
-    if not node.taints or is_unedited or is_users_manifest:
-        return node
-    return evolve(node, last_applied=LastApplied(taints=tuple((taint.key, taint.effect) for taint in node.taints)))
+    pools = {each.name: each for each in objects if isinstance(each, Pool)}
+    made_up_uids = dig(state, "decoder", "created") or ()
+    for node in objects:
+        if isinstance(node, Node) and (taints := _users_taints(node, pools, made_up_uids)):
+            own = LastApplied(taints=tuple((taint.key, taint.effect) for taint in taints))
+            object.__setattr__(node, "last_applied", own)
+
+
+def _users_taints(node: Node, pools: Mapping[str, Pool], made_up_uids: Container[str]) -> Sequence[Taint]:
+    """Return the taints that need a record. An edit then replaced them all, so an edited node has only the user's."""
+    if any(node is each.template for each in pools.values()):  # new nodes would inherit its record
+        return ()
+    if (pool := pools.get(node.labels.get(POOL_NAME, ""))) is not None:
+        return [taint for taint in node.taints if taint not in pool.template.taints]
+    if is_server_uid(node.uid):
+        # The reader made up a uid for the user's manifest, and the edit dropped each label that it did not repeat.
+        is_edited = f"Node|{node.name}" in made_up_uids or HOSTNAME not in node.labels
+        return node.taints if is_edited else ()
+    return () if node.written_allocatable else node.taints  # all of the user's own manifest counts without a record

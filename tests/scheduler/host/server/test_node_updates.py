@@ -96,15 +96,39 @@ def test_a_servers_node_needs_no_record_as_in_an_older_checkpoint():
         ({}, []),
         ({"uid": "4f2a"}, []),
         ({"uid": "4f2a", "labels": {"kubernetes.io/hostname": "n-1"}}, ["repair"]),
-        ({"labels": {"gangsched.dev/pool": "n"}}, ["repair"]),
     ],
-    ids=["made up", "edited node of a server", "of a server", "of a pool"],
+    ids=["made up", "edited node of a server", "of a server"],
 )
 def test_an_edit_lifts_the_users_taint_in_an_older_checkpoint(changes, kept):
     stored = encode(evolve(make_node("n-1").capacity(pods=110).taint("repair").obj(), **changes))
     assert stored["types"]["Node"].pop() == "last_applied"
     stored["objects"][-1].pop()
     assert after(engine_with(decode(stored)), edit())[1] == kept
+
+
+def node_of_older_checkpoint(node, **state):
+    stored = encode({**state, "node": node})
+    assert stored["types"]["Node"].pop() == "last_applied"
+    for each in stored["objects"]:
+        if isinstance(each, list) and each[0] == "Node":
+            each.pop()
+    return decode(stored)["node"]
+
+
+def test_a_pools_node_in_an_older_checkpoint_keeps_only_the_taints_of_its_template():
+    template = make_node("n-1").capacity(pods=110).taint("gpu")
+    node = template.label("gangsched.dev/pool", "n").taint("repair").obj()
+    assert after(engine_with(node_of_older_checkpoint(node, pool=Pool("n", template.obj(), 1))), edit())[1] == ["gpu"]
+
+
+def test_a_pools_template_in_an_older_checkpoint_has_no_taint_of_the_user():
+    template = make_node("n-1").capacity(pods=110).taint("gpu").obj()
+    assert node_of_older_checkpoint(template, pool=Pool("n", template, 1)).last_applied is None
+
+
+def test_an_edit_that_repeated_a_servers_labels_is_recognised_in_an_older_checkpoint():
+    node = make_node("n-1").capacity(pods=110).uid("4f2a").label("kubernetes.io/hostname", "n-1").taint("repair").obj()
+    assert after(engine_with(node_of_older_checkpoint(node, decoder={"created": {"Node|n-1": 1}})), edit())[1] == []
 
 
 def test_an_edit_lifts_the_taint_that_a_python_object_has_added():
