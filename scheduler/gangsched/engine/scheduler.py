@@ -22,7 +22,7 @@ from gangsched.engine.cluster.closed_queues import with_inherited_state, with_ow
 from gangsched.engine.failed_core import changing, give_up, give_up_with_time, harmless, name_cycle
 from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
 from gangsched.engine.kube.evaluate import AtChoice, Evaluation, evaluate
-from gangsched.engine.model.cycle_text import requeue_step
+from gangsched.engine.model.cycle_text import requeue_text
 from gangsched.engine.model.decisions import Decision, RecordEvent
 from gangsched.engine.model.report import SESSION, CycleReport, NewOutcome, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
@@ -433,16 +433,13 @@ class Scheduler:
         latest_cycle = self._cycles_begun + self.retries.skipped
         self._context.log.stage("gated", latest_cycle, key, plugin=status.plugin, reason=status.message)
 
-    def _with_requeue(self, report: CycleReport) -> CycleReport:
-        """Return a traced report with a last step that says where its entity waits now.
+    def _note_requeue(self, report: CycleReport) -> None:
+        """Let the text of a traced report say where its entity waits now.
 
         Call it after the decisions are carried out, because the deletion of a victim may move its preemptor.
         """
-        if report.entity == SESSION:  # it requeues nothing, but only a report with a step prints as a trace
-            return report if report.trace else evolve(report, trace=(TraceStep("complete", SESSION),))
         waiting, key = self.queue.waiting, report.entity
-        step = requeue_step(key, part_of(waiting, key), state_of_one(self.world.forest, waiting, key))
-        return evolve(report, trace=(*report.trace, step))
+        report._set_requeue(requeue_text(part_of(waiting, key), state_of_one(self.world.forest, waiting, key)))
 
     def _run_session(self) -> CycleReport:
         self.require_closed("step")

@@ -42,7 +42,8 @@ def _lines(report: CycleReport) -> Iterator[str]:
     yield f"{_INDENT}pods:" if report.pods else f"{_INDENT}no pod was tried"
     for pod, outcome in report.pods.items():
         yield _INDENT * 2 + _pod(pod, outcome)
-    yield from (f"{_INDENT}requeue: {step.text}" for step in report.trace if step.kind == "requeue")
+    if requeue := getattr(report, "_requeue", ""):
+        yield f"{_INDENT}requeue: {requeue}"
 
 
 def step_lines(steps: Sequence[TraceStep]) -> Iterator[str]:
@@ -70,16 +71,16 @@ def step_lines(steps: Sequence[TraceStep]) -> Iterator[str]:
             yield _INDENT * max(step.depth, 1) + text
 
 
-def requeue_step(key: EntityKey, part: str, entity: EntityState | None) -> TraceStep:
-    """Return the step that says which ``part`` of the queue holds the entity after its cycle, and with which pods."""
+def requeue_text(part: str, entity: EntityState | None) -> str:
+    """Say which ``part`` of the queue holds the entity after its cycle, and with which pods."""
     if entity is None:
-        return TraceStep("requeue", key, "none, it has left the queue")
+        return "none, it has left the queue"
     where = "active queue, without backoff" if part == "active" else part
     if entity.expires is not None:
         where += f" until {duration(entity.expires + SECOND)}"
     elif entity.gated_by:
         where += f", gated by {entity.gated_by}"
-    return TraceStep("requeue", key, where + _members(entity))
+    return where + _members(entity)
 
 
 def _members(entity: EntityState) -> str:

@@ -51,8 +51,17 @@ class GroupVerdict:
     waiting_on_preemption: bool = False
 
 
+class _WithRequeue:
+    """Holds the last line of a traced report's text. It is no field, so that ``asdict`` and ``==`` do not see it."""
+
+    __slots__ = ("_requeue",)
+
+    def _set_requeue(self, text: str) -> None:
+        self._requeue = text
+
+
 @value
-class CycleReport:
+class CycleReport(_WithRequeue):
     """The result of one scheduling cycle, or of one Volcano session.
 
     Attributes:
@@ -95,7 +104,7 @@ class CycleReport:
     def __str__(self) -> str:
         from gangsched.engine.model.cycle_text import cycle_text  # it imports this module
 
-        return cycle_text(self) if self.trace else repr(self)
+        return cycle_text(self) if self.trace or hasattr(self, "_requeue") else repr(self)
 
     @property
     def changed(self) -> bool:

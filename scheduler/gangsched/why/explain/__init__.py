@@ -89,7 +89,7 @@ class Explanation:
     def __str__(self) -> str:
         from gangsched.why.explain.text import explain_text  # it imports this module
 
-        return explain_text(self)
+        return explain_text(self, width=120)
 
 
 def explain(core: Scheduler, pod: Pod) -> Explanation:

@@ -107,7 +107,11 @@ def test_print_shows_what_the_commands_show(tmp_path, monkeypatch, policy):
     engine.apply(file)
     results = {"run --trace": engine.run()[0], "top queues": engine.shares(), "explain pod/p": engine.explain("p")}
     for command, result in results.items():
-        assert gangsched(*command.split(), "-f", str(file), "--policy", policy).stdout.startswith(f"{result}\n")
+        shown = gangsched(*command.split(), "-f", str(file), "--policy", policy).stdout
+        if command == "explain pod/p":  # print wraps its long lines
+            assert shown.split() == str(result).split()
+        else:
+            assert shown.startswith(f"{result}\n")
         assert "\n" not in repr(result)
 
 
@@ -121,3 +125,18 @@ def test_a_report_without_a_trace_prints_on_one_line():
     engine = Engine()
     engine.apply(node("n1"), TREE)
     assert str(report := engine.step()) == repr(report)
+
+
+@pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
+def test_an_engine_adds_no_step_to_a_trace(scheduler):
+    engine = Engine(tracing=True)
+    engine.apply(node("n1"), make_pod("p").scheduler(scheduler).requests(cpu=8).obj())
+    of_core, report = engine.fork().core.step(), engine.step()
+    assert report.trace == of_core.trace
+    assert str(report).startswith("cycle 1 at 0s")
+
+
+def test_an_explanation_prints_within_120_columns():
+    engine = Engine()
+    engine.apply(node("n1"), TREE)
+    assert max(map(len, str(engine.explain("b-0")).splitlines())) <= 120
