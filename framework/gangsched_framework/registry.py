@@ -18,7 +18,7 @@ from gangsched_framework.handle import Handle
 from gangsched_framework.interface import Plugin
 from gangsched_framework.preemption.base import complete_preemption
 from gangsched_framework.profile import POINTS
-from gangsched_framework.runtime.constructors import as_keywords, means_args_and_handle, without_type_meta
+from gangsched_framework.runtime.constructors import construct_installed, construct_passed, without_type_meta
 from gangsched_framework.runtime.guards import CONTRACT, Guard
 
 ENTRY_POINT_GROUP = "gangsched.plugins"
@@ -107,8 +107,10 @@ class Registry:
         """The workload kinds, as classes or instances: the installed ones, then those that a user passes."""
         self.controller_plugins: list[Any] = []
         """The controllers that a user passes, as classes or instances."""
-        self.installed: dict[str, str] = {}
-        """``module:Class`` by the name of the entry point. A user may pass that name in place of the class."""
+        self.installed_controllers: dict[str, str] = {}
+        """``module:Class`` by the name of the entry point. Such a controller runs only if a user passes that name."""
+        self._installed: dict[str, str] = {}
+        """The same for every entry point. A user may pass its name in place of the class."""
         self._installed_names: dict[type[Any], str] = {}
         for name, cls in (plugins or {}).items():
             self._add(name, cls)
@@ -179,10 +181,12 @@ class Registry:
                 raise ConfigurationError(
                     f'plugin "{point.name}" cannot be loaded from {point.value}: {reason}'
                 ) from None
-            self.installed[point.name] = f"{point.module}:{point.attr}"
+            self._installed[point.name] = f"{point.module}:{point.attr}"
             if is_plugin_of(KindPlugin, cls):
                 self.kind_plugins.append(cls)
-            elif not is_plugin_of(ControllerPlugin, cls):  # a controller runs only if a user passes it
+            elif is_plugin_of(ControllerPlugin, cls):
+                self.installed_controllers[point.name] = self._installed[point.name]
+            else:
                 self._install(point.name, cls)
 
     def _install(self, name: str, cls: Any) -> None:
@@ -304,10 +308,7 @@ def _completed(cls: Any, name: object, *, is_installed: bool = False) -> type[An
     if takes is not None and 0 in takes and (2 not in takes or "handle" not in inspect.signature(cls).parameters):
 
         def construct(self: Any, args: Mapping[str, Any], handle: Handle) -> None:
-            if 2 in takes and means_args_and_handle(cls, args, is_installed=is_installed):
-                cls.__init__(self, args, handle)
-            else:
-                cls.__init__(self, **as_keywords(cls, args))
+            (construct_installed if is_installed else construct_passed)(cls, self, args, handle)
 
         body["__init__"] = construct
     return type(cls.__name__, (cls,), {**body, "__module__": cls.__module__}) if body else cls

@@ -1,37 +1,112 @@
-"""Gives a plugin's args to a constructor whose parameters all have defaults."""
+"""Gives a plugin's args to a constructor whose parameters all have defaults.
+
+Such a constructor takes keywords, or it takes ``(args, handle)`` under other names. Until 1.1.0, a passed class always
+got keywords, and an installed class always got those two values. Both must keep working.
+"""
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Collection, Mapping
+import re
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from inspect import Parameter
+from types import CodeType
 from typing import Any
 
 from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_line
+from gangsched_framework.handle import Handle
+from gangsched_framework.runtime.guards import warn_of
 
-_OTHER_NAMES_OF_ARGS = ("", "a", "arguments", "cfg", "conf", "config", "options", "opts", "params", "settings")
-_OTHER_NAMES_OF_HANDLE = ("", "context", "ctx", "fh", "framework", "fw", "fwk", "h")
+_NAME_OF_ARGS = re.compile(r"_*(|a|(\w+_)?(args|arguments|cfg|conf|config|options|opts|params|settings))_*")
+_NAME_OF_HANDLE = re.compile(r"_*(|h|(\w+_)?(handle|context|ctx|fh|framework|fw|fwk))_*")
+_TYPE_OF_SETTING = re.compile(r"(<class '|typing\.|Optional\[)*(str|int|float|bool|list|set)\b")
+_MEMBERS_OF_HANDLE = frozenset(name for name in dir(Handle) if not name.startswith("_"))
 
 
-def means_args_and_handle(cls: type[Any], args: Mapping[str, Any], *, is_installed: bool) -> bool:
-    """Return whether the first two parameters are ``(args, handle)`` under other names, as in ``(args=None, h=None)``.
+def construct_passed(cls: type[Any], plugin: object, args: Mapping[str, Any], handle: Handle) -> None:
+    """Run the constructor of a class that a user passes. It gets keywords, unless it clearly means the other form."""
+    if _names_args_and_handle(cls) and not args.keys() & inspect.signature(cls).parameters.keys():
+        cls.__init__(plugin, args, handle)
+    else:
+        cls.__init__(plugin, **as_keywords(cls, args))
 
-    Until 1.1.0, an installed class always got those two values, and a passed class got keywords. So names that could
-    mean either, such as ``config``, count only for an installed class.
-    """
-    first, second, *_ = inspect.signature(cls).parameters.values()
-    if second.default is not None or not isinstance(first.default, Mapping | tuple | None):
+
+def construct_installed(cls: type[Any], plugin: object, args: Mapping[str, Any], handle: Handle) -> None:
+    """Run the constructor of an installed class. The plugin gets a warning if the form that it means is in doubt."""
+    if not _may_take_args_and_handle(cls):
+        construct_passed(cls, plugin, args, handle)
+        return
+    parameters = inspect.signature(cls).parameters
+    first, second, *_ = parameters
+    usual_names = [_NAME_OF_ARGS.fullmatch(first), _NAME_OF_HANDLE.fullmatch(second)]
+    keys = without_type_meta(args, parameters)
+    names_parameter = first in keys or second in keys
+    resembles_keywords = bool(keys) and all(did_you_mean(str(key), parameters) for key in keys)  # even if misspelt
+
+    if _names_args_and_handle(cls):
+        cls.__init__(plugin, args, handle)
+    elif (names_parameter and not all(usual_names)) or (resembles_keywords and not any(usual_names)):
+        construct_passed(cls, plugin, args, handle)
+    else:
+        may_need_values = keys or any(usual_names) or _reads_handle(cls)
+        has_defaults = not may_need_values and _accepts_own_defaults(cls, plugin)
+        warn_of(
+            plugin,
+            f"its constructor could mean ({first}, {second}) as keywords or as (args, handle), and got "
+            f"{'its defaults' if has_defaults else '(args, handle)'}; put * before keywords, or name the two "
+            "parameters args and handle",
+        )
+        if not has_defaults:
+            cls.__init__(plugin, args, handle)
+
+
+def _first_two(cls: type[Any]) -> list[Parameter]:
+    """Return the constructor's first two positional parameters, or none if it has fewer."""
+    pair = list(inspect.signature(cls).parameters.values())[:2]
+    return pair if len(pair) == 2 and pair[1].kind <= Parameter.POSITIONAL_OR_KEYWORD else []
+
+
+def _names_args_and_handle(cls: type[Any]) -> bool:
+    """Return whether the signature leaves no doubt, as in ``(args=None, h=None)`` or with the type ``Handle``."""
+    if not _may_take_args_and_handle(cls):
         return False
-    if first.name in args or second.name in args:
-        return False
-    first_word, second_word = (each.name.strip("_").rpartition("_")[2] for each in (first, second))
-    if first.name.strip("_") == "args" or second.name.strip("_") == "handle":
+    first, second = _first_two(cls)
+    if second.name.strip("_") == "handle" or re.search(r"\bHandle\b", str(second.annotation)):
         return True
-    return is_installed and (
-        first_word in ("args", *_OTHER_NAMES_OF_ARGS)
-        or second_word in ("handle", *_OTHER_NAMES_OF_HANDLE)
-        or "Handle" in str(second.annotation)
-        or second.kind is second.POSITIONAL_ONLY
-    )
+    return first.name.strip("_") == "args" and bool(_NAME_OF_HANDLE.fullmatch(second.name))
+
+
+def _may_take_args_and_handle(cls: type[Any]) -> bool:
+    """Return whether the defaults and the types of the first two parameters suit a mapping and a handle."""
+    if not (pair := _first_two(cls)):
+        return False
+    first, second = (each.default for each in pair)
+    is_placeholder = second is None or second is ... or type(second) is object
+    is_typed_as_setting = any(_TYPE_OF_SETTING.match(str(each.annotation)) for each in pair)
+    return is_placeholder and not isinstance(first, str | int | float) and not is_typed_as_setting
+
+
+def _reads_handle(cls: type[Any]) -> bool:
+    """Return whether a method of the class names a member of the handle, such as ``clock`` or ``snapshot``."""
+    members = (member for base in cls.__mro__ for member in vars(base).values())
+    methods = filter(inspect.isfunction, (each.fget if isinstance(each, property) else each for each in members))
+    return any(name in _MEMBERS_OF_HANDLE for method in methods for name in _names_in(method.__code__))
+
+
+def _names_in(code: CodeType) -> Iterator[str]:
+    yield from code.co_names
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _names_in(constant)
+
+
+def _accepts_own_defaults(cls: type[Any], plugin: object) -> bool:
+    """Run the constructor without values. Return False if it fails as code does that uses None as a mapping."""
+    with suppress(AttributeError, TypeError):
+        cls.__init__(plugin)
+        return True
+    return False
 
 
 def as_keywords(cls: type[Any], args: Mapping[str, Any]) -> Mapping[str, Any]:

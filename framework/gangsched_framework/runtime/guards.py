@@ -419,17 +419,19 @@ class Guard:
             if isinstance(failure, (PluginError, InvariantError, *passed)):
                 raise
             text = on_one_line(f"{type(failure).__name__}: {failure}".removesuffix(": "))
-            raise self.broken(f"{where} raised {text}{_place(failure, self.cls)}", arguments) from failure
+            # A warning may name the cause, and the stopped engine can no longer list it.
+            earlier = "".join(f"; an earlier warning for {warning}" for warning in self.warnings)
+            raise self.broken(f"{where} raised {text}{_place(failure, self.cls)}{earlier}", arguments) from failure
 
     def broken(self, what: str, arguments: Sequence[object] = ()) -> PluginError:
         """Stop the engine, and return the error to raise. It names the pod or job among the call's ``arguments``."""
         problem = PluginError(f"plugin {self.name}: {what}")
-        problem._subject, problem._group = _subject_of(each for each in arguments if not isinstance(each, self.cls))
+        problem._subject, problem._group = subject_of(each for each in arguments if not isinstance(each, self.cls))
         self.give_up(problem)
         return problem
 
 
-def _subject_of(arguments: Iterable[object]) -> tuple[str, str]:
+def subject_of(arguments: Iterable[object]) -> tuple[str, str]:
     """Return the key of the first pod, task or job, and that of a pod's group. What is missing is ''."""
     for each in arguments:
         if isinstance(key := getattr(each, "key", None), EntityKey):
@@ -454,6 +456,11 @@ class _OfColumns:
 def warnings_of(plugin: object) -> Iterable[str]:
     """Return the warnings about the mistakes that a plugin has made so far. An in-tree plugin has none."""
     return getattr(type(plugin), _WARNINGS, ())
+
+
+def warn_of(plugin: Any, text: str) -> None:
+    """Add to the ``warnings_of`` a third-party plugin."""
+    getattr(type(plugin), _WARNINGS, {})[f'plugin "{getattr(plugin, "name", "")}": {text}'] = None
 
 
 def _with_copy(arguments: tuple[Any, ...], position: int) -> tuple[Any, ...]:

@@ -92,10 +92,10 @@ def _checked(source: object) -> PluginSource:
 def _source_of_name(name: str) -> str:
     """Return ``module:Class`` for the name of an installed or in-tree plugin. Raises ConfigurationError."""
     registry = plugin_registry()
-    if name in registry.installed:
-        return registry.installed[name]
+    if name in registry._installed:
+        return registry._installed[name]
     if name not in registry:
-        hint = did_you_mean(name, (*registry.installed, *registry))
+        hint = did_you_mean(name, (*registry._installed, *registry))
         raise ConfigurationError(
             f"plugin: found {name!r}, but expected {_FORMS}, or the name of a built-in or installed plugin{hint}"
         )

@@ -5,6 +5,7 @@ import pickle
 import pytest
 
 from gangsched import Engine, PluginError, replay_trace
+from gangsched.controllers import Controller
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 
 POD = make_pod("p").requests(cpu=1)
@@ -62,3 +63,11 @@ def test_in_a_replay(tracing):
     rows = [{"submit": time, "duration": 9, "gpus": 1, "priority": priority} for time, priority in [(0, 1), (47, 0)]]
     with pytest.raises(PluginError, match=r"\(for podgroup/default/job-000002 at 47s\)"):
         replay_trace(rows, "1x8gpu", policy="fifo", plugins=[ByPriority], tracing=tracing)
+
+
+@pytest.mark.parametrize("method", ["holds", "applied"])
+def test_in_a_controller(method):
+    engine = Engine(plugins=[type("Mine", (Controller,), {method: fail})])
+    engine.advance(47)
+    with pytest.raises(PluginError, match=r"\(for pod/default/p at 47s\)$"):
+        engine.apply(POD.obj()), engine.run()

@@ -7,7 +7,7 @@ from typing import Any
 from gangsched.engine.volcano.session_guard import SessionGuard
 from gangsched_framework.handle import Handle
 from gangsched_framework.registry import Registry
-from gangsched_framework.runtime.guards import Guard
+from gangsched_framework.runtime.guards import Guard, warnings_of
 from gangsched_framework.volcano import Session
 from gangsched_framework.volcano.tiers import VolcanoConfig
 
@@ -24,6 +24,7 @@ class SessionPlugins:
             else:
                 self.by_name[name] = registry.build(name, option.arguments, handle)
                 self.guards[name] = SessionGuard(Guard(name, registry.class_of(name), handle.give_up))
+                self.guards[name].warnings.update(dict.fromkeys(warnings_of(self.by_name[name])))  # of its constructor
         self._opening = [(tier, option) for tier, options in enumerate(config.tiers) for option in options]
         self._closing = [name for name, plugin in self.by_name.items() if hasattr(plugin, "on_session_close")]
 

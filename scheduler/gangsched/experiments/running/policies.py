@@ -126,7 +126,7 @@ def _set_once(options: Options, option: str, value: str) -> None:
 
 def _names_plugin(text: str) -> bool:
     """Return whether the text has the form ``FILE.py:CLASS``, or is the name of a known plugin or controller."""
-    return ":" in text or text in (registry := plugin_registry()) or text in registry.installed
+    return ":" in text or text in (registry := plugin_registry()) or text in registry._installed
 
 
 def _require_file(option: str, value: str) -> None:

@@ -19,13 +19,13 @@ from gangsched.host.controller import Gate, Obstacle
 from gangsched.host.server.sources import Source
 from gangsched.host.user_controllers.contract import Controller
 from gangsched.host.view import ClusterView
-from gangsched_framework.durations import time_argument
+from gangsched_framework.durations import go_duration, time_argument
 from gangsched_framework.errors import ConfigurationError, GangschedError, PluginError, on_one_line
 from gangsched_framework.nested import leaves
 from gangsched_framework.objects import ClusterObject, EntityKey, Pod
 from gangsched_framework.registry import INSTANCE
 from gangsched_framework.runtime.constructors import as_keywords, without_type_meta
-from gangsched_framework.runtime.guards import CONTRACT
+from gangsched_framework.runtime.guards import CONTRACT, subject_of
 from gangsched_framework.runtime.plugin_state import export_plugin, restore_plugins
 from gangsched_framework.saved_state import State
 
@@ -128,7 +128,8 @@ class UserController(Gate):
             return None
         reason = self._call("holds", pod)
         if not isinstance(reason, str | None):
-            raise self._error(f"holds returned a {type(reason).__name__}, but must return the reason as text, or ''")
+            kind = type(reason).__name__
+            raise self._error(f"holds returned a {kind}, but must return the reason as text, or ''", pod)
         if not reason:
             return None
         text = f"the controller {self.name} holds it: {reason if reason.isprintable() else printable(reason)}"
@@ -163,16 +164,21 @@ class UserController(Gate):
         self._wrapped = {name: wrap(name, getattr(self._own, name)) for name in filter(self._overrides, _CALLBACKS)}
 
     def _call(self, method: str, argument: object) -> Any:
-        return self._guarded(method, lambda: (self._wrapped.get(method) or getattr(self._own, method))(argument))
+        return self._guarded(method, self._wrapped.get(method) or getattr(self._own, method), argument)
 
-    def _guarded(self, method: str, call: Callable[[], Any]) -> Any:
+    def _guarded(self, method: str, call: Callable[..., Any], *arguments: object) -> Any:
         try:
-            return call()
+            return call(*arguments)
         except Exception as failure:  # a user's code may raise anything
-            raise self._error(f"{method} raised {type(failure).__name__}: {failure}") from failure
+            raise self._error(f"{method} raised {type(failure).__name__}: {failure}", *arguments) from failure
 
-    def _error(self, text: str) -> PluginError:
-        return PluginError(on_one_line(f'controller "{self.name}": {text}'))
+    def _error(self, text: str, *arguments: object) -> PluginError:
+        """Return an error that names the time, and the pod or group among the ``arguments`` of the call."""
+        error = PluginError(on_one_line(f'controller "{self.name}": {text}'))
+        error._subject, error._group = subject_of(arguments)
+        if not has_failed(self._core):  # otherwise it quotes the error that has stopped the engine
+            error._time = go_duration(self._client.now)
+        return error
 
     def export_own_state(self) -> State:
         own = None if self._is_plugin else self._guarded("export_state", lambda: export_plugin(self._own))
