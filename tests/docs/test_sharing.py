@@ -30,7 +30,10 @@ def test_the_transcripts(script):
 @pytest.mark.parametrize("sort", [["drf"], ["proportion"], ["drf", "--plugin", "Capacity"]], ids=" ".join)
 def test_reclaim_gives_the_share_back_under_each_sort(sort, script, tmp_path):
     trace = tmp_path / "late.jsonl"
-    trace.write_text(trace.read_text().replace('{"weight": 1}', '{"weight": 1, "deserved": {"nvidia.com/gpu": 8}}'))
+    lines = [json.loads(line) for line in trace.read_text().splitlines()]
+    for queue in (line["add"] for line in lines[1:] if line["add"]["kind"] == "Queue"):
+        queue["spec"] = {"deserved": {"nvidia.com/gpu": 8}}
+    trace.write_text("".join(json.dumps(line) + "\n" for line in lines))
     arguments = "late.jsonl", "--nodes", "2x8gpu", "--policy", *sort, "--plugin", "Reclaim", "-o", "json"
     summary = json.loads(gangsched("replay", *arguments).stdout)
     assert summary["preemption"]["victims"] == 4

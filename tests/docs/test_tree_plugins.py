@@ -36,4 +36,8 @@ def test_the_five_plugins_work_together_and_a_replacement_stays_beside_its_neigh
 
 
 def test_without_the_tenant_key_one_queue_gets_every_node(guide):
-    assert {key.split("-")[0] for key in guide["run"]([], guide["jobs"]).bindings} == {"default/blue"}
+    engine = guide["Engine"]()
+    engine.apply(guide["NODES"], guide["jobs"])
+    engine.run()
+    assert {key.split("-")[0] for key in engine.bindings} == {"default/blue"}
+    assert ["has no fair sharing" in text for text in engine.warnings] == [True]
