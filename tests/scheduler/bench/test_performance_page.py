@@ -2,13 +2,14 @@
 
 import pytest
 
-from benchmarks import fair_sorts
+from benchmarks import fair_sorts, large_job
 from benchmarks.performance_page import CASES, TABLES, command, markdown, pages_with, rewritten
 from gangsched.bench.cases import find
 
 
 def test_the_page_has_a_place_for_every_table():
-    parts = {name: f"new {name}" for name in ("host", fair_sorts.MARKER, *(table.__name__ for table in TABLES))}
+    names = ("host", fair_sorts.MARKER, large_job.MARKER, *(table.__name__ for table in TABLES))
+    parts = {name: f"new {name}" for name in names}
 
     page = "".join(pages_with(parts).values())
 
