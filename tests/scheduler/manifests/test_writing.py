@@ -168,3 +168,10 @@ def test_a_size_is_written_as_it_was_given(memory):
     (container,) = to_manifest(make_pod("p").requests(cpu=0.1234, memory=memory).obj())["spec"]["containers"]
     assert container["resources"]["requests"] == {"cpu": "0.1234", "memory": memory}
     assert to_manifest(make_node("n").capacity(memory=memory).obj())["status"]["allocatable"] == {"memory": memory}
+
+
+def test_the_group_of_a_volcano_job_can_be_written():
+    task = {"name": "worker", "replicas": 2, "template": {"spec": {"containers": [{"name": "c", "image": "app"}]}}}
+    job = {"apiVersion": "batch.volcano.sh/v1alpha1", "kind": "Job", "metadata": {"name": "j"}}
+    (group,) = (each for each in Decoder().decode({**job, "spec": {"tasks": [task]}}) if isinstance(each, PodGroup))
+    assert to_manifest(group)["spec"]["minMember"] == 2

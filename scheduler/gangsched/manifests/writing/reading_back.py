@@ -14,6 +14,7 @@ from gangsched.documents.errors import Step, invalid
 from gangsched.manifests.reading.context import Defaults
 from gangsched.manifests.reading.decoder import Decoder, label_of
 from gangsched.manifests.writing.parts import Json, Writable
+from gangsched_framework.job_rules import VOLCANO_JOB_NAME
 from gangsched_framework.objects import KUBE_GROUP_API, Group, Node, Pod, PriorityClass
 from gangsched_framework.quantity import round_up_to_milli
 
@@ -56,6 +57,8 @@ def _excused(obj: Writable, read: Any) -> Iterator[Path]:
             yield ("status", "allocated")
     elif isinstance(obj, Group):
         yield ("workload_name",)
+        if obj.workload and read.labels == {VOLCANO_JOB_NAME: obj.workload[1], **obj.labels}:
+            yield ("labels",)
         if obj.priority is None:
             yield ("priority",)
         if obj.api_group != KUBE_GROUP_API:  # its class or its pods give the priority, and the engine the conditions
