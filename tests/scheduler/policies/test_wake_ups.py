@@ -157,4 +157,5 @@ def test_only_a_change_starts_a_job_in_an_engine_and_its_copies(policy, tmp_path
         each.advance("1m")
         assert each.step() is None
         assert not each.run()
+        assert set(each.bindings) == {"default/a", "default/b"}
         assert running_after(each, pod("gated", 1).gate("example.com/gate").obj()) == {"a", "b", "small"}
