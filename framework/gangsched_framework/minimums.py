@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from itertools import islice, product
 from typing import Any, NamedTuple
 
@@ -70,6 +71,12 @@ class Way:
             kinds[_kind_of(spec)] += count
         return Way(members, _size_of_specs(by_spec), frozenset(kinds.items()))
 
+    @property
+    def order(self) -> tuple[Hashable, ...]:
+        """The kinds of pods in the order of their first pods, or nothing if the pods are alike."""
+        specs = dict.fromkeys(pod.spec for pod in self.pods) if len(self.kinds) > 1 else ()
+        return tuple(dict.fromkeys(map(_kind_of, specs)))
+
 
 @frozen(cache_hash=True)
 class Minimum:
@@ -91,6 +98,14 @@ class Minimum:
         if missing == len(waiting) or (missing < len(waiting) and are_alike):
             return Minimum(group, 1, (Way.of(waiting[:missing]),))
         return Minimum(group, missing, tuple(Way.of([pod]) for pod in waiting))
+
+    @cached_property
+    def order(self) -> tuple[Hashable, ...]:
+        """The order of the unlike pods in each part, which equality ignores.
+
+        It breaks ties in Reclaim's search. So a cache that hands one job's ways to another job must compare it too.
+        """
+        return tuple(kind for part in self.parts for kind in part.order)
 
 
 class Ways(NamedTuple):

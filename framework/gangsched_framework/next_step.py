@@ -6,7 +6,7 @@ that has its minimum. Unlike a ``JobShape``, a step knows which pods must share 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from functools import lru_cache, reduce
 from itertools import zip_longest
 from typing import NamedTuple
@@ -32,7 +32,7 @@ class Part:
     @staticmethod
     def of(minimum: Minimum) -> Part:
         children = tuple(Part.of(each) for each in minimum.parts if isinstance(each, Minimum))
-        return _shared(Part(minimum, minimum.group.topology_key, children))
+        return _shared(Part(minimum, minimum.group.topology_key, children), minimum.order)
 
 
 class Anchor(NamedTuple):
@@ -96,6 +96,6 @@ def _sum_of_smallest(requests: Sequence[Vector], count: int) -> Vector:
 
 
 @lru_cache(maxsize=4096)
-def _shared(part: Part) -> Part:
-    """Return one object for all equal parts, so that a dict finds it without comparing fields."""
+def _shared(part: Part, _order: Hashable) -> Part:
+    """Return one object for all equal parts with this order, so that a dict finds it without comparing fields."""
     return part

@@ -47,7 +47,7 @@ class FreeSpace:
         self._masks: dict[Hashable, Mask] = {}
         self._domains: dict[str, tuple[NDArray[np.int32], Mask]] = {}
         self._fits_empty: dict[JobShape, bool] = {}
-        self._ways: dict[Minimum, tuple[list[JobShape], bool]] = {}
+        self._ways: dict[tuple[Minimum, Hashable], tuple[list[JobShape], bool]] = {}
         self._free: dict[str, Column] = {}
         self._most_free: dict[str, int] = {}
         self._fits_now: dict[JobShape, bool] = {}
@@ -107,10 +107,11 @@ class FreeSpace:
 
     def shapes_of(self, choice: Minimum) -> tuple[list[JobShape], bool]:
         """Return the shapes of the possible ways, and whether the job has no others."""
-        if (known := self._ways.get(choice)) is None:
+        key = choice, choice.order
+        if (known := self._ways.get(key)) is None:
             ways = self.possible_ways(choice)
             shapes = [shape_of_way(way) for way in ways.found if way.pods]  # a group that has its minimum needs no pod
-            known = self._ways[choice] = shapes, ways.are_all and len(shapes) == len(ways.found)
+            known = self._ways[key] = shapes, ways.are_all and len(shapes) == len(ways.found)
         return known
 
     def fits(self, shape: JobShape, space: Space) -> bool:
