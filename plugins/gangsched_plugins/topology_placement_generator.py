@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from functools import cache, partial
 from typing import Any
 
 import numpy as np
@@ -15,8 +16,10 @@ from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.placement import Placement
 from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS
 from gangsched_framework.state.node_classes import NodeClasses
+from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Status, error
 from gangsched_plugins import names
+from gangsched_plugins.common.by_nodes import ByNodes
 
 _UNKNOWN = "cannot determine domain for already scheduled pods: "
 _MAX_KEPT = 1024
@@ -38,6 +41,9 @@ class TopologyPlacementGenerator:
         self._handle = handle
         self._kept: dict[tuple[Placement, str], Placements] = {}
         self._classes: NodeClasses | None = None
+        self._domains: ByNodes[str, Callable[[str], str | None]] = ByNodes(
+            lambda key, table: cache(partial(_domain_by_name, table, key))
+        )
 
     def generate_placements(
         self, state: PodGroupCycleState, group: PodGroupInfo, parent: Placement
@@ -86,6 +92,14 @@ class TopologyPlacementGenerator:
         deep = _too_deep(group, MAX_PARENT_LINKS)
         if deep is not None:
             return error(f"exceeded maximum hierarchy depth at {deep}")
+        domain_by_name = self._domains.of(key, self._handle.snapshot.table)
+        found: set[str | None] = set()
+        for leaf in group.leaves():
+            found.update(map(domain_by_name, self._handle.forest.scheduled_nodes(leaf.key).values()))
+        return self._first_error(group, key) if len(found) > 1 or None in found else next(iter(found), None)
+
+    def _first_error(self, group: PodGroupInfo, key: str) -> Status | None:
+        """The Error for the first scheduled pod that is in no domain, or in a second one."""
         first: str | None = None
         for pod in self._running(group):
             node = self._handle.snapshot.node(pod.node_name)
@@ -99,12 +113,17 @@ class TopologyPlacementGenerator:
             if first is not None and value != first:
                 return error(f"{_UNKNOWN}more than 1 domain found for pod group: {first}, {value}")
             first = value
-        return first
+        return None
 
     def _running(self, group: PodGroupInfo) -> Iterator[Pod]:
         """Scheduled pods in tree order, then by name: the error names the first two domains of this order."""
         for leaf in group.leaves():
             yield from sorted(self._handle.forest.scheduled_pods(leaf.key).values(), key=lambda pod: pod.name)
+
+
+def _domain_by_name(table: NodeTable, key: str, name: str) -> str | None:
+    row = table.row_of.get(name)
+    return None if row is None else domain_of(table.nodes[row], key)
 
 
 def _too_deep(group: PodGroupInfo, levels: int) -> EntityKey | None:

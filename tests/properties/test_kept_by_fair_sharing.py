@@ -78,7 +78,7 @@ def adds_as_one_by_one(result, candidates, victims, pods, right, breakage=ANY_BR
 def has_the_harm_of_each_pod(_, harm, candidates, *others):
     fresh = partial(harm.cost, NO_VICTIMS)
     return all(
-        harm.alone(each) == fresh(evolve(victims, pods=candidates.victim(each).pods))
+        harm.alone(each) == fresh(evolve(victims, pods=tuple(candidates.victim(each).pods)))
         for each, victims in candidates.alone.items()
     )
 
