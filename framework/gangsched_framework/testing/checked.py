@@ -39,6 +39,7 @@ def checked_call(function: _Function) -> _Function:
     """Decorator: raise GangschedError for an unknown keyword, or an argument that does not match its annotation.
 
     Annotations may use classes, unions, ``Literal`` and ``Mapping[str, str]``. True and False do not count as numbers.
+    The items of a list or a tuple are not checked.
     """
     kinds = {name: each.kind for name, each in signature(function).parameters.items()}
     positional = [name for name, kind in kinds.items() if kind is Parameter.POSITIONAL_OR_KEYWORD]
@@ -84,6 +85,7 @@ class _Kind:
     @classmethod
     def of(cls, hint: Any) -> _Kind:
         parts = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
+        parts = tuple(get_origin(part) if get_origin(part) in (list, tuple) else part for part in parts)
         return cls(
             tuple(part for part in parts if isinstance(part, type) and get_origin(part) is None),
             tuple(word for part in parts if get_origin(part) is Literal for word in get_args(part)),
@@ -108,7 +110,7 @@ class _Kind:
     def text(self) -> str:
         labels = ["a mapping of texts to texts"] if self.labels else []
         classes = [_TEXTS.get(each) or f"a {each.__name__}" for each in self.classes]
-        return ", ".join((*map(repr, self.words), *labels, *classes))
+        return ", ".join((*map(repr, self.words), *labels, *dict.fromkeys(classes)))
 
     def meant(self, value: object) -> str:
         if isinstance(value, str):

@@ -79,11 +79,14 @@ class QueueBuilder:
         """Set the queue's own priority. It does not change the priorities of its jobs."""
         return self._with(priority=priority)
 
-    def hierarchy(self, path: str, weights: str) -> Self:
+    def hierarchy(self, path: str, weights: str | list[int] | list[float] | tuple[float, ...]) -> Self:
         """Set the two annotations that ``hdrf`` reads, as in ``hierarchy("root/research/vision", "1/2/3")``.
 
         Each level of the path has one weight. As in a manifest, you may leave out ``root`` and its weight.
+        The weights may also be numbers, as in ``[1, 2, 3]``.
         """
+        if not isinstance(weights, str):
+            weights = "/".join(map(str, weights))
         levels, numbers = path.split("/"), weights.split("/")
         if not all(levels):
             raise GangschedError(f"hierarchy: path: found {path!r}, but expected names with / between them")
