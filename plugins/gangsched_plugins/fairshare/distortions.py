@@ -6,6 +6,7 @@ job can ever fit depends on nodes that are yet to come.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 from gangsched_framework.accounting.account import JobAccount
@@ -93,6 +94,8 @@ def _why_unusable(handle: Handle, node: NodeInfo) -> str:
         return "is cordoned"
     if any(taint.key in _NOT_READY for taint in node.node.taints):
         return "is not ready"
+    if all(map(handle.framework_for, {pod.scheduler_name for pod in node.pods.values()})):
+        return ""
     foreign = [pod.usage.requested for pod in node.pods.values() if handle.framework_for(pod.scheduler_name) is None]
     # Most nodes run a few small pods of another scheduler. They matter if they hold devices, or half of the node.
     holds_devices = any(amount for each in foreign for name, amount in each.scalars.items() if "/" in name)
@@ -102,11 +105,13 @@ def _why_unusable(handle: Handle, node: NodeInfo) -> str:
 
 def _unusable_demand(handle: Handle, waiting: Sequence[Pod], any_size: bool) -> Iterator[str]:
     """Yield a warning for each queue that gets a share for waiting pods that cannot be placed."""
-    by_job: dict[JobAccount, list[Pod]] = {}
-    accounts = handle.accounts
+    by_job: dict[JobAccount, list[Pod]] = defaultdict(list)
+    accounts, job, group = handle.accounts, None, None
     for pod in waiting:
-        if (job := accounts.job_of(pod.key)) is not None and job.tenant.queue is not None:
-            by_job.setdefault(job, []).append(pod)
+        if group is None or pod.group_key != group:
+            job, group = accounts.job_of(pod.key), pod.group_key
+        if job is not None and job.tenant.queue is not None:
+            by_job[job].append(pod)
     spaces: dict[str, FreeSpace] = {}
     reasons: dict[str, str] = {}
     for job, pods in sorted(by_job.items(), key=lambda each: each[0].key):
@@ -133,7 +138,7 @@ def _why_never_placed(handle: Handle, job: JobAccount, pods: Sequence[Pod], spac
     tree = None if forest.group(job.key) is None else forest.tree(job.key)
     missing = 1 if tree is None else missing_pods(tree, forest)
     what = job.key if missing else f"the waiting part of {job.key}"
-    if (ungated := sum(not pod.scheduling_gates for pod in pods)) < max(1, missing):
+    if (ungated := len([pod for pod in pods if not pod.scheduling_gates])) < max(1, missing):
         return f"{what} has scheduling gates" if ungated < len(pods) else f"{what} has too few pods for its minimum"
     if space is None:
         return ""
@@ -141,8 +146,10 @@ def _why_never_placed(handle: Handle, job: JobAccount, pods: Sequence[Pod], spac
     fits = space.fits_empty_cluster(shape_of_job(job.key, pods, missing, job.priority, forest))
     if not fits or (step is not None and not space.count(space.allocatable).may_take(step)):
         return f"{what} would not fit even the empty cluster"
+    if not queue.capability:
+        return ""
     least = times(tuple(map(min, zip(*map(handle.accounts.vector, pods), strict=False))), missing)
-    capability = written_amounts(queue.capability or {})
+    capability = written_amounts(queue.capability)
     is_beyond = any(
         0 < capability.get(name, 0) < amount for name, amount in zip(handle.accounts.names, least, strict=False)
     )

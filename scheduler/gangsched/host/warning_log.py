@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from typing import Protocol
+from typing import Protocol, Self
 
 from gangsched.config.model import SchedulerConfig
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
+from gangsched.host.losses.reactions import caveat_line
 from gangsched.manifests import Decoder
 from gangsched.notes import logs_warnings
 from gangsched_framework.errors import on_one_line
@@ -19,6 +20,8 @@ MOST_REMEMBERED = 4096
 """How many texts a process remembers as logged."""
 _OBJECTS_PER_CALL = 20
 """How many objects the search for warnings may read for each call of the engine, in the long run."""
+_SMALL_INPUT = 200
+"""With up to this many Queues and warnings, even a short call checks each change of the input."""
 _COUNT_OF_OTHERS = re.compile(r" \([\d,]+ more\)| and others(?=: )")
 
 _LOGGER = logging.getLogger("gangsched")
@@ -31,28 +34,24 @@ class _Engine(Protocol):
     decoder: Decoder
 
     def _warnings_of_input(self) -> list[str]: ...
-    def _list_surprises(self, *, may_call_plugins: bool) -> list[str]: ...
+    def _unused_policy(self) -> list[str]: ...
+    def _recorded_surprises(self) -> list[str]: ...
+    def _searched_surprises(self, *, may_call_plugins: bool) -> list[str]: ...
 
 
 class _Search:
-    """Decides when to look for one sort of warnings again: only after a change, and less often the more it costs."""
+    """Remembers the last search for one sort of warnings."""
 
     def __init__(self) -> None:
         self._state: object = None
-        self._calls = self._last_call = 0
+        self._last_call = 0
         self._found: set[str] = set()
 
-    def is_due(self, state: object, cost: int, *, is_short_call: bool = False) -> bool:
-        """``state`` differs after each change that matters. ``cost`` is the number of objects that a search reads."""
-        if state == self._state:
+    def is_due(self, state: object, call: int, pause: int) -> bool:
+        """Return whether ``state`` has changed since the last search, and that is at least ``pause`` calls ago."""
+        if state == self._state or (self._last_call and call - self._last_call < pause):
             return False
-        self._calls += 1
-        pause = cost // _OBJECTS_PER_CALL
-        if not is_short_call:
-            pause = min(pause, self._calls // 4)  # a program with few calls gets each warning at once
-        if self._last_call and self._calls - self._last_call < pause:
-            return False
-        self._state, self._last_call = state, self._calls
+        self._state, self._last_call = state, call
         return True
 
     def new_among(self, warnings: list[str]) -> list[str]:
@@ -62,44 +61,84 @@ class _Search:
 
 
 class WarningLog:
-    """Logs the warnings of one engine."""
+    """Logs the warnings of one engine. A call runs its cycles inside ``with log``, so that inner calls log nothing."""
 
     def __init__(self) -> None:
-        self.is_in_call = False
-        """True while a call runs cycles. The calls that it makes leave the logging to it."""
+        self.open_calls = 0
         self.requests = -1
         """``ApiServer.requests`` at the last call, so that a single cycle can tell whether its input is new."""
         self.reported: frozenset[str] = frozenset()
         """The warnings that a replay has reported before it gave this engine to the program."""
-        self._of_input, self._of_surprises = _Search(), _Search()
+        self._calls = 0
+        self._of_input, self._of_records, self._of_cluster = _Search(), _Search(), _Search()
+        self._has_named_failure = self._has_named_loop = False
+        self._named_caveats: set[str] = set()
+
+    def __enter__(self) -> Self:
+        self.open_calls += 1
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.open_calls -= 1
 
     def send(self, engine: _Engine, *, is_short_call: bool) -> None:
         """Log the new warnings. A program may make a short call for each of its events, unlike ``run``."""
-        api, world, context = engine.api_server, engine.core.world, engine.decoder.context
+        api = engine.api_server
         self.requests = api.requests
-        if (
-            self.is_in_call
-            or api.lifecycle.is_busy
-            or not logs_warnings.get()
-            or not _LOGGER.isEnabledFor(logging.WARNING)
-        ):
+        if self.open_calls or api.lifecycle.is_busy:
             return
-        told, stated = len(context._warned), len(api.lifecycle.statements.table)
-        if self._of_input.is_due((engine.config, told, stated, api.lifecycle.queue_changes), told + len(world.queues)):
-            self._log(self._of_input.new_among(engine._warnings_of_input()))
-        cost = len(world.pods) + len(world.nodes) + len(api.eviction_effects.failed)
-        if self._of_surprises.is_due((api.requests, world.version), cost, is_short_call=is_short_call):
-            self._log(self._of_surprises.new_among(engine._list_surprises(may_call_plugins=False)))
+        if logs_warnings.get() and _LOGGER.isEnabledFor(logging.WARNING):
+            self._log(self._new_warnings(engine, is_short_call=is_short_call))
 
     def mark_as_reported(self, engine: _Engine) -> None:
-        warnings = (*engine._warnings_of_input(), *engine._list_surprises(may_call_plugins=False))
-        self.reported = frozenset(map(_without_count, warnings))
+        """Log none of the present warnings. The engine must not have run a cycle since it was copied."""
+        self.reported = frozenset(map(_without_count, self._new_warnings(engine, is_short_call=False)))
+
+    def _new_warnings(self, engine: _Engine, *, is_short_call: bool) -> Iterator[str]:
+        api, world = engine.api_server, engine.core.world
+        self._calls += 1
+
+        cost = len(engine.decoder.context._warned) + len(world.queues)
+        pause = cost // _OBJECTS_PER_CALL if is_short_call and cost > _SMALL_INPUT else 0
+        if self._of_input.is_due(_state_of_input(engine), self._calls, pause):
+            yield from self._of_input.new_among([*engine._warnings_of_input(), *engine._unused_policy()])
+
+        long_pause = (len(world.pods) + len(world.nodes) + len(api.eviction_effects.caveats)) // _OBJECTS_PER_CALL
+        short_pause = min(long_pause, self._calls // 4)  # a program with few calls gets each warning at once
+        changes = (api.requests, world.version)
+        state = (changes, engine.core._cycles_begun)  # a plugin may slip in a cycle that changes nothing
+        if self._of_records.is_due(state, self._calls, short_pause if is_short_call else 0):
+            yield from self._of_records.new_among(engine._recorded_surprises())
+            yield from self._first_harms(api)
+        if self._of_cluster.is_due(changes, self._calls, long_pause if is_short_call else short_pause):
+            yield from self._of_cluster.new_among(engine._searched_surprises(may_call_plugins=False))
+            for key, caveat in api.eviction_effects.caveats.copy().items():
+                if caveat not in self._named_caveats:
+                    self._named_caveats.add(caveat)
+                    yield caveat_line([key], caveat)
+
+    def _first_harms(self, api: ApiServer) -> Iterator[str]:
+        """Yield the first failed workload and the first eviction loop. ``Engine.warnings`` has a line for each."""
+        if (failed := api.eviction_effects.failed) and not self._has_named_failure:
+            self._has_named_failure = True
+            yield next(iter(failed.values())).text()
+        if (loops := api.lifecycle.loops.seen) and not self._has_named_loop:
+            self._has_named_loop = True
+            yield f"eviction loop: {next(iter(loops.values()))}"
 
     def _log(self, warnings: Iterable[str]) -> None:
         for text in warnings:
             if (key := _without_count(text)) not in self.reported and not (logged := _logged_as(key)):
                 logged.append(text)
                 _LOGGER.warning(on_one_line(text))
+
+
+def _state_of_input(engine: _Engine) -> object:
+    """Return a value that differs after each change that can bring a warning about the input."""
+    lifecycle = engine.api_server.lifecycle
+    told, stated = engine.decoder.context._warned, lifecycle.statements.table
+    newest = (next(reversed(told), ""), next(reversed(stated), ""))  # one entry may have gone while another came
+    return engine.config, len(told), len(stated), newest, lifecycle.queue_changes, bool(engine.core.world.nodes)
 
 
 def _without_count(text: str) -> str:

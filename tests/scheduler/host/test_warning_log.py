@@ -8,7 +8,7 @@ from gangsched import Engine, engine_at, replay_trace
 from gangsched.host import warning_log
 from gangsched_framework.objects import Queue
 from gangsched_framework.testing import make_node, make_pods, make_queue
-from tests.scheduler.host.test_unheeded import AS_MANIFEST, LIMITED, ROWS, engine_with, pod
+from tests.scheduler.host.test_unheeded import AS_MANIFEST, LIMITED, ROWS, TEMPLATE, engine_with, manifest, pod
 
 
 @pytest.fixture(autouse=True)
@@ -71,9 +71,39 @@ def test_an_engine_with_more_warnings_than_the_process_remembers_repeats_none(ca
 def test_jobs_that_state_nothing_new_cause_few_searches(monkeypatch):
     engine, searches = limited(), []
     monkeypatch.setattr(engine, "_warnings_of_input", lambda: searches.append("input") or [])
-    monkeypatch.setattr(engine, "_list_surprises", lambda **_: searches.append("surprises") or [])
+    monkeypatch.setattr(engine, "_searched_surprises", lambda **_: searches.append("surprises") or [])
     engine.apply(make_pods(400).node("n").obj())
     for n in range(30):
         engine.apply(pod(f"job{n}").obj())
         engine.run_ready()
     assert searches == ["input", "surprises", "surprises"]
+
+
+@pytest.mark.parametrize(("call", "queues"), [(Engine.run, 400), (Engine.run_ready, 100), (Engine.step, 100)])
+def test_the_last_of_many_calls_logs_the_warnings_about_its_input(call, queues, caplog):
+    engine = engine_with([Queue(f"q{n}") for n in range(queues)], make_pods(100).node("n").obj(), policy="drf")
+    for n in range(20):
+        engine.apply(pod(f"job{n}", f"q{n}").obj())
+        call(engine)
+    for objects in ([LIMITED, pod().obj()], [make_pods(1, "other").scheduler("volcano").obj()]):
+        before = len(caplog.messages)
+        engine.apply(*objects)
+        call(engine)
+        assert len(caplog.messages) == len(engine.warnings) == before + 1
+
+
+def test_only_the_first_failed_job_is_logged(caplog):
+    engine = engine_with()
+    for name in "abc":
+        engine.apply(manifest("batch/v1", "Job", name, spec={"backoffLimit": 0, "template": TEMPLATE}))
+        engine.run()
+        engine.evict(*engine.bindings)
+        engine.run()
+    assert (len(engine.warnings), caplog.messages) == (3, engine.warnings[:1])
+
+
+def test_a_subclass_may_have_a_log_of_its_own():
+    engine = limited()
+    engine._warning_log = ["mine"]
+    engine.run()
+    assert engine.fork()._warning_log == ["mine"]

@@ -309,18 +309,21 @@ class VolcanoScheduler:
 
     # --- questions: none of them changes anything -------------------------------------------------------------------
 
-    def surprises(self, *, may_call_plugins: bool = True) -> list[str]:
-        """One line for each mistake of a user's plugin, and for each subject of ``warnings``.
-
-        The search for a deadlock runs a session. Without ``may_call_plugins``, it is left out if a user's would notice.
-        """
+    def surprises(self) -> list[str]:
+        """One line for each mistake of a user's plugin, and for each subject of ``warnings``."""
         lines = [text for guard in self.plugins.guards.values() for text in guard.warnings]
         for jobs in self.warnings.values():
             uid, text = next(iter(jobs.items()))
             lines.append(f"job {uid}{' and others' if len(jobs) > 1 else ''}: {text}")
-        return lines + self._deadlock() if may_call_plugins or not self.plugins.guards else lines
+        return lines
 
-    def _deadlock(self) -> list[str]:
+    def deadlock(self, *, may_call_plugins: bool) -> list[str]:
+        """Return a warning if the queues' shares let no job start.
+
+        The search runs a session. Without ``may_call_plugins``, it is left out if a user's plugin would notice.
+        """
+        if self.plugins.guards and not may_call_plugins:
+            return []
         pods = [pod for pod in self._world.pods.values() if pod.scheduler_name == VOLCANO]
         is_idle = bool(pods) and not self.has_work and not any(pod.node_name for pod in pods)
         if not is_idle or "proportion" not in self.config.plugins:

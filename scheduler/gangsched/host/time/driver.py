@@ -22,6 +22,7 @@ from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.time.playback import Playback
 from gangsched.host.time.tried import Tried, wait_of
 from gangsched.host.time.vain_retries import VainRetries, WatchableEngine
+from gangsched.host.warning_log import WarningLog
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.queue_state import QueueState
@@ -52,6 +53,7 @@ class Driver:
     def __init__(self, engine: _Engine) -> None:
         self._engine = engine
         self._vain = VainRetries(engine)
+        self.warning_log = WarningLog()
 
     # --- time ---------------------------------------------------------------------------------------------------------
 
