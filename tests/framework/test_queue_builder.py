@@ -89,3 +89,19 @@ def test_text_in_the_class_gets_an_error_that_names_the_builder(policy, field):
 def test_text_that_the_policy_never_reads_breaks_no_program_and_no_checkpoint(tmp_path):
     engine_with_text("fifo", "capability").save(tmp_path / "saved")
     assert len(Engine.load(tmp_path / "saved").bindings) == 16
+
+
+@pytest.mark.parametrize("policy", ["proportion", "volcano", "kueue"])
+def test_the_error_for_text_names_the_queue_and_leaves_the_engine_usable(policy):
+    engine = Engine(policy=policy)
+    with pytest.raises(GangschedError, match="Queue/team: capability: memory: found the text"):
+        engine.apply(Queue("team", capability={"memory": "8Gi"}))
+    engine.apply(make_node("n").capacity(gpu=16, pods=110).obj(), Queue("team"), gang("team", "team"))
+    engine.run()
+    assert engine.bindings
+
+
+@pytest.mark.parametrize("weights", [[1, 2, 3], (1, 2, 3)])
+def test_the_weights_of_a_hierarchy_may_be_numbers(weights):
+    queue = make_queue("b").hierarchy("root/a/b", weights).obj()
+    assert queue.annotations["volcano.sh/hierarchy-weights"] == "1/2/3"

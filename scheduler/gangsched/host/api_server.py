@@ -55,6 +55,7 @@ from gangsched.host.server.unread_durations import (
 from gangsched.host.server.updates import merged, sharing_equal_parts, with_creation_time
 from gangsched.host.time.clock import Progress
 from gangsched.host.time.expiring_refusals import ExpiringRefusals
+from gangsched.host.unheeded.queue_amounts import refuse_text
 from gangsched.manifests import Decoder
 from gangsched.manifests.claims.assumed import is_assumed
 from gangsched.manifests.dumps.facts import Facts, has_server_uid
@@ -75,6 +76,7 @@ from gangsched_framework.objects import (
     Pod,
     Pool,
     PriorityClass,
+    Queue,
     ResourceQuota,
 )
 from gangsched_framework.saved_state import State
@@ -83,6 +85,7 @@ if TYPE_CHECKING:
     from gangsched.host.kueue.controller import Kueue
     from gangsched.host.pools.controller import Autoscaler
 
+_POOL_OR_QUEUE = (Pool, Queue)
 _POD_OR_GROUP = Pod | Group
 
 
@@ -403,8 +406,8 @@ class ApiServer:
         for source in given:
             if not isinstance(source, ClusterObject):
                 has_only_objects = False
-            elif isinstance(source, Pool):
-                _check_pool(source)
+            elif isinstance(source, _POOL_OR_QUEUE):
+                self._check_built(source)
         if has_only_objects:
             objects = self._read("apply", given)
             try:
@@ -423,6 +426,13 @@ class ApiServer:
                     self._read_and_change(self._follow_deletions, list(alike))
             else:
                 self._read_and_change(self._apply_together, list(run))
+
+    def _check_built(self, obj: Pool | Queue) -> None:
+        """Refuse a program's faulty object before its request changes anything."""
+        if isinstance(obj, Pool):
+            _check_pool(obj)
+        else:
+            refuse_text(obj, self._core, is_for_kueue=self.kueue is not None and self.kueue.catalog.shares_by_weight)
 
     def _read_and_change(self, request: Callable[[Sequence[Any]], None], sources: Sequence[Any]) -> None:
         """Make a request that begins by reading. An exception disables the engine, unless the read was taken back."""

@@ -217,7 +217,8 @@ class Lifecycle:
         This waits until the end of a request, because a job may contradict itself while it is half updated.
         """
         if self.new_pods or self.new_groups:
-            self.statements.note_applied(self.new_pods.values(), self.new_groups, self._forest)
+            classes = self._core.world.priority_classes
+            self.statements.note_applied(self.new_pods.values(), self.new_groups, self._forest, classes)
             self.new_pods, self.new_groups = {}, []
         return self.statements
 
@@ -741,7 +742,11 @@ class Lifecycle:
         if state is not None and "statements" in state:
             self.statements.table = dict(state["statements"])
         else:  # a checkpoint of 1.1.0 or earlier
-            self.statements.note_applied(self.jobs.pods(), (), self._forest)
+            world = self._core.world
+            self.statements.note_applied(self.jobs.pods(), (), self._forest, world.priority_classes)
+            for queue in list(world.queues.values()):
+                if queue.state != "Open" and world.child_queues(queue.name):  # those releases left the children open
+                    self._core.add(queue)
         if state is None:
             for pod in list(self._core.world.pods.values()):
                 if pod.group_key is not None:  # old releases let a group's priority be below its pods'

@@ -161,9 +161,36 @@ class OwnScore:
         return 0
 
 
-@pytest.mark.parametrize(("plugin", "count"), [(OwnFilter, 0), (OwnScore, 1)])
-def test_no_claim_is_made_about_a_plugin_that_could_enforce_a_limit(plugin, count):
-    assert len(warnings_of(LIMITED, pod().obj(), plugins=[plugin])) == count
+class OwnSort:
+    def sort_key(self, entity):
+        return 0
+
+
+@pytest.mark.parametrize(("plugin", "claims"), [(OwnSort, []), (OwnFilter, [False]), (OwnScore, [True])])
+@pytest.mark.parametrize("policy", ["kube", "drf"])
+def test_no_claim_is_made_about_a_plugin_that_could_enforce_a_limit(policy, plugin, claims):
+    warnings = warnings_of(LIMITED, pod().obj(), policy=None if plugin is OwnSort else policy, plugins=[plugin])
+    assert ["not honoured" in text for text in warnings if "spec.capability" in text] == claims
+
+
+@pytest.mark.parametrize(("of_group", "of_pods", "count"), [(0, (9, 9), 1), (9, (9, 9), 0), (0, (9, 0), 0)])
+def test_a_priority_only_on_the_pods_is_named_in_sessions(of_group, of_pods, count):
+    pods = [make_pod("lone"), *(make_pod(f"p{n}").in_group("g").priority(each) for n, each in enumerate(of_pods))]
+    group = make_pod_group("g").min_count(2).priority(of_group).obj()
+    warnings = warnings_of(group, [each.scheduler("volcano").obj() for each in pods], policy="volcano")
+    assert ["PodGroup/g: the priority of its pods" in text for text in warnings] == [True] * count
+
+
+@pytest.mark.parametrize("own", "ab")
+def test_a_queue_that_loses_to_the_templates_is_named(own):
+    template = {**TEMPLATE, "metadata": {"annotations": {QUEUE_NAME: "a"}}}
+    job = manifest("batch/v1", "Job", "j", {"annotations": {QUEUE_NAME: own}}, spec={"template": template})
+    assert ["its spec names a" in text for text in warnings_of(Queue("a"), Queue("b"), job)] == [True] * (own == "b")
+
+
+@pytest.mark.parametrize(("name", "count"), [("queue-nmae", 1), ("qeue-name", 1), ("group-name", 0)])
+def test_a_misspelt_key_is_named(name, count):
+    assert len(warnings_of(make_pod("p").annotation(f"scheduling.volcano.sh/{name}", "a").obj())) == count
 
 
 def tree(of_root, of_pod):

@@ -11,7 +11,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.engine.volcano.surprises import KNOWS_NO_TREES
 from gangsched.host.api_server import ApiServer
 from gangsched.host.unheeded.queue_amounts import AmountCheck
-from gangsched.host.unheeded.queue_fields import about, has_limit, unread_fields
+from gangsched.host.unheeded.queue_fields import about, has_limit, left_to_users_code, unread_fields
 from gangsched.host.unheeded.statements import Statements, Topic
 from gangsched_framework.framework import Framework
 from gangsched_framework.job_rules import is_namespace_queue, queue_of
@@ -115,8 +115,11 @@ class Check:
         if profile.reclaim is not None and not self._has_users_plugin(profile, ("postFilter", "podGroupPostFilter")):
             texts["preemptable"] = "volcano.sh/preemptable is not honoured on a group; set it on the pods"
         yield from self._stated(scheduler, texts)
-        if not in_kueue and (used := self._used_queues(scheduler, profile)) and not self._may_read_queues(profile):
-            yield from unread_fields(profile, used, self._queues, is_baseline=self._is_baseline)
+        if in_kueue or self._has_users_plugin(profile, ("queueSort",)):  # a user's sort is the policy itself
+            return
+        if used := self._used_queues(scheduler, profile):
+            describe = left_to_users_code if self._may_read_queues(profile) else unread_fields
+            yield from describe(profile, used, self._queues, is_baseline=self._is_baseline)
 
     def _ignores_priority(self, profile: Framework) -> bool:
         """Return whether a fair sort leaves priority out. A sort by arrival or duration does so by its definition."""
@@ -153,6 +156,11 @@ class Check:
             "topology": f"its topology constraint {by_sessions}",
         }
         if (volcano := self._core.volcano) is not None and not self._is_partial:
+            if self._statements.first(VOLCANO, "priority") and not volcano.plugins.guards:
+                texts["priorityBelowGroup"] = (
+                    "the priority of its pods does not order the jobs in Volcano's sessions; "
+                    "give the group, or its workload, their priorityClassName"
+                )
             if any(KNOWS_NO_TREES in text for jobs in volcano.warnings.values() for text in jobs.values()):
                 del texts["parent"]  # a session has said more
             has_unknown_plugin = volcano.plugins.guards or volcano.config.not_modelled

@@ -8,10 +8,12 @@ from numbers import Number
 from typing import Any
 
 from gangsched.documents.errors import closest, describe, is_near_miss, printable
-from gangsched.host.unheeded.queue_fields import AMOUNTS, about
+from gangsched.engine.scheduler import Scheduler
+from gangsched.host.unheeded.queue_fields import about, is_read
+from gangsched_framework.errors import GangschedError
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Node, Queue
-from gangsched_framework.policies import ROOT_QUEUE
+from gangsched_framework.policies import QUEUE_AMOUNTS, ROOT_QUEUE, require_nano_units
 from gangsched_framework.resources import MEMORY, PODS, REQUESTED, known_to_pods
 
 _UNIT = 10**9
@@ -19,6 +21,17 @@ _MILLI = 10**6
 """In nano-units, the least amount that a pod can request."""
 _TINY_PART = 10**6
 """A queue's memory is a slip if one node has this many times more. Bytes that are read as nano-units end up there."""
+
+
+def refuse_text(queue: Queue, core: Scheduler, *, is_for_kueue: bool) -> None:
+    """Raise GangschedError for text in an amount that is read. In a cycle, that error would disable the engine."""
+    for field in QUEUE_AMOUNTS:
+        try:
+            require_nano_units(getattr(queue, field))
+        except GangschedError as problem:
+            is_read_by_profile = any(is_read(field, profile) for profile in core.frameworks.values())
+            if is_read_by_profile or core.volcano is not None or (is_for_kueue and field != "deserved"):
+                raise GangschedError(f"Queue/{printable(queue.name)}: {field}: {problem}") from None
 
 
 class AmountCheck:
@@ -30,10 +43,10 @@ class AmountCheck:
     def warnings(self, queues: Iterable[Queue]) -> Iterator[str]:
         """Yield a warning for each field that has a wrong name, and for each that has a wrong unit."""
         written = [queue for queue in queues if queue.name != ROOT_QUEUE]  # Volcano writes the root's amounts
-        for field in AMOUNTS:
+        for field in reversed(QUEUE_AMOUNTS):
+            amounts = [(queue, each) for queue in written if (each := getattr(queue, field))]
             for find in (self._wrong_name, self._wrong_unit):
-                amounts = ((queue, getattr(queue, field)) for queue in written)
-                if slips := [(queue, text) for queue, each in amounts if each and (text := find(field, each))]:
+                if slips := [(queue, text) for queue, each in amounts if (text := find(field, each))]:
                     yield about([queue for queue, _ in slips], slips[0][1])
 
     def _wrong_name(self, field: str, amounts: Mapping[str, int]) -> str:

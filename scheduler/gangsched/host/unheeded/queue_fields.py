@@ -6,13 +6,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from gangsched.engine.cluster.closed_queues import closing_queue
-from gangsched.manifests.objects.queues import HIERARCHY, HIERARCHY_WEIGHTS
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import Queue
-from gangsched_framework.policies import ROOT_QUEUE
+from gangsched_framework.policies import HIERARCHY, HIERARCHY_WEIGHTS, QUEUE_AMOUNTS, ROOT_QUEUE
 from gangsched_plugins import names
-
-AMOUNTS = ("capability", "guarantee", "deserved")
 
 _FAIR_SHARING = "fair sharing"
 _QUOTA_TREE = "Capacity with hierarchical: true"
@@ -70,6 +67,23 @@ def unread_fields(
         yield about(used, f"the queue {because} has no fair sharing; {_USE_PROPORTION}")
 
 
+def left_to_users_code(
+    profile: Framework, used: Sequence[Queue], queues: Mapping[str, Queue], *, is_baseline: bool
+) -> Iterator[str]:
+    """Yield the warnings of ``unread_fields`` in words that stay true if a user's plugin or controller reads Queues."""
+    unread = list(_unread(_readers(profile), used, queues))
+    if profile.fair_order is None:
+        unread = [(field, setters) for field, setters in unread if field.is_limit or not is_baseline][:1]
+    for field, setters in unread:
+        what = f"no built-in plugin of profile {profile.profile.scheduler_name} reads {field.path}"
+        yield about(setters, f"{what}; unless your own code does, {field.fix}")
+
+
+def is_read(name: str, profile: Framework) -> bool:
+    """Return whether a built-in plugin of the profile reads this attribute of a Queue."""
+    return not _readers(profile).isdisjoint(FIELDS[name].readers)
+
+
 def about(queues: Sequence[Queue], text: str) -> str:
     """Return a warning that names the first of the Queues, and counts the others."""
     more = f" ({len(queues) - 1} more)" if len(queues) > 1 else ""
@@ -77,7 +91,7 @@ def about(queues: Sequence[Queue], text: str) -> str:
 
 
 def has_limit(queue: Queue) -> bool:
-    return queue.state != "Open" or _has_affinity(queue) or any(getattr(queue, name) for name in AMOUNTS)
+    return queue.state != "Open" or _has_affinity(queue) or any(getattr(queue, name) for name in QUEUE_AMOUNTS)
 
 
 def _readers(profile: Framework) -> set[str]:
@@ -114,7 +128,7 @@ def _setters(name: str, used: Sequence[Queue], every: Collection[Queue]) -> list
         parents = {ROOT_QUEUE, *(queue.parent for queue in every)} - {queue.name for queue in used}
         return [queue for queue in every if queue.guarantee and queue.name not in parents]
     if name == "annotations":
-        return list(filter(_has_hierarchy, used))
+        return [queue for queue in used if queue.annotations and _has_hierarchy(queue)]
     if name == "affinity":
         return list(filter(_has_affinity, used))
     return [queue for queue in used if getattr(queue, name)]
@@ -133,6 +147,8 @@ def _has_hierarchy(queue: Queue) -> bool:
 
 
 def _unread_states(used: Sequence[Queue], queues: Mapping[str, Queue]) -> Iterator[tuple[Field, list[Queue]]]:
+    if {queue.state for queue in queues.values()} <= {"Open"}:
+        return
     closed = [(queue, closer) for queue in used if (closer := _closer_of(queue, queues))]
     for first, closer in closed[:1]:
         who = "the queue" if closer is first else f"its parent {closer.name}"
@@ -155,7 +171,8 @@ def _unread_parents(
 
 
 def _parents_amount(queue: Queue, queues: Mapping[str, Queue]) -> str:
-    stated = ((name, parent) for parent in _path_up(queue, queues)[1:] for name in AMOUNTS if getattr(parent, name))
+    parents = _path_up(queue, queues)[1:]
+    stated = ((name, parent) for parent in parents for name in reversed(QUEUE_AMOUNTS) if getattr(parent, name))
     return next((f"the spec.{name} of its parent {parent.name}" for name, parent in stated), "")
 
 

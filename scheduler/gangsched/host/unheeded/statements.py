@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
 from itertools import chain
 from typing import Literal, Self
 
-from gangsched.documents.errors import printable
+from gangsched.documents.errors import is_near_miss, printable
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.manifests.objects.groups import VOLCANO_API
 from gangsched.manifests.reading.expansion import Expansion
 from gangsched.manifests.reading.unchecked import dig
-from gangsched_framework.job_rules import is_namespace_queue, is_preemptable, queue_of
-from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, EntityKey, Group, Pod
+from gangsched_framework.job_rules import is_namespace_queue, is_preemptable, queue_of, session_priority
+from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, EntityKey, Group, Pod, PriorityClass
 from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS, Forest
 from gangsched_framework.volcano.tiers import VOLCANO
 
@@ -20,6 +21,7 @@ Topic = Literal[
     "pods",
     "firstPriority",
     "priority",
+    "priorityBelowGroup",
     "queueBelowRoot",
     "queueKey",
     "preemptable",
@@ -67,13 +69,28 @@ class Statements:
         start = f"{scheduler} queue "
         return [key.removeprefix(start) for key in self.table if key.startswith(start)]
 
-    def note_applied(self, pods: Iterable[Pod], groups: Sequence[Group], forest: Forest) -> None:
+    def note_applied(
+        self, pods: Iterable[Pod], groups: Sequence[Group], forest: Forest, classes: Mapping[str, PriorityClass]
+    ) -> None:
         """Record the objects of a finished request. A group counts through its pods, which may have come earlier."""
         if groups:
             leaves = dict.fromkeys(leaf for group in groups for leaf in forest.leaves_below(group.key))
             pods = chain(pods, *(forest.pods(leaf).values() for leaf in leaves))
+        with_priority: dict[EntityKey, int] = {}
         for pod in _unlike_the_last(pods):
             self.note(pod, forest.climb(pod.group_key, _MOST_GROUPS) if pod.group_key else ())
+            if pod.priority and pod.group_key and pod.scheduler_name == VOLCANO and not pod.node_name:
+                with_priority[pod.group_key] = pod.priority
+        for key, priority in with_priority.items():
+            group = forest.group(key)
+            if group is not None and not group.priority_class_name and session_priority(group, classes) != priority:
+                self._note_priority_of_pods(group, forest.pods(key).values(), priority)
+
+    def _note_priority_of_pods(self, group: Group, pods: Collection[Pod], priority: int) -> None:
+        """Record a priority that all of a job's pods have. Unequal ones have an effect: they order the pods."""
+        key = f"{VOLCANO} priorityBelowGroup"
+        if key not in self.table and len(pods) >= group.required and all(pod.priority == priority for pod in pods):
+            self.table[key] = _label(group)
 
     def note(self, pod: Pod, groups: Sequence[Group]) -> None:
         """Record what a pod and the ``groups`` above it state. The root is the last group."""
@@ -109,7 +126,7 @@ class Statements:
             elif queue == DEFAULT_QUEUE and (slip := _mistyped_queue(obj.annotations, obj.labels)):
                 yield "queueKey", f"{_label(obj)}: {slip}" + ("" if obj is root else f" on its root, {_label(root)}")
         # Priorities order nothing until two of them differ.
-        priority = str(root.priority or 0)
+        priority = str(pod.priority if in_sessions else root.priority or 0)
         first_priority, _, first_job = self.first(pod.scheduler_name, "firstPriority").partition(" ")
         if not first_priority:
             yield "firstPriority", f"{priority} {_label(root)}"
@@ -119,12 +136,20 @@ class Statements:
     def note_workload(self, workload: Expansion) -> None:
         """Record a queue that a workload's own metadata names in vain. Its pods do not show that."""
         annotations, labels = (dig(workload.manifest, "metadata", name) or {} for name in ("annotations", "labels"))
-        if not (slip := _mistyped_queue(annotations, labels)):
+        named, slip = annotations.get(QUEUE_NAME), _mistyped_queue(annotations, labels)
+        if not (named or slip):
             return
         made = [obj for obj in workload.objects if isinstance(obj, Pod | Group)]
-        pod = next((obj for obj in made if isinstance(obj, Pod)), None)
-        if pod is not None and all(queue_of(obj) == DEFAULT_QUEUE for obj in made):
+        if (pod := next((obj for obj in made if isinstance(obj, Pod)), None)) is None:
+            return
+        queues = set(map(queue_of, made))
+        others = queues - {DEFAULT_QUEUE}
+        if slip and not others:
             self.table.setdefault(f"{pod.scheduler_name} queueKey", f"{workload.key}: {slip}")
+        elif named and others and named not in queues:
+            what = f"{QUEUE_NAME} names the queue {printable(named)}, but its spec names {printable(min(others))}"
+            text = f"{workload.key}: {what}, which wins; remove one of the two"
+            self.table.setdefault(f"{pod.scheduler_name} queueBelowRoot", text)
 
     def forget_queues(self, existing: Container[str], work: Iterable[Pod | Group]) -> None:
         """Drop the names of the queues that neither exist nor have any of the ``work``."""
@@ -169,9 +194,14 @@ def _mistyped_queue(annotations: Mapping[str, str], labels: Mapping[str, str]) -
     """Return the words for a queue that is named in a label or under a wrong key, or ''."""
     for place, entries, keys in (("annotation", annotations, MISTYPED_QUEUE_KEYS), ("label", labels, _QUEUE_LABELS)):
         for key in entries:
-            if key in keys and entries[key] not in ("", DEFAULT_QUEUE):
-                return f"the {place} {key} selects no queue; use the annotation {QUEUE_NAME}"
+            if (key in keys or ("volcano" in key and _is_misspelt(key))) and entries[key] not in ("", DEFAULT_QUEUE):
+                return f"the {place} {printable(key)} selects no queue; use the annotation {QUEUE_NAME}"
     return ""
+
+
+@lru_cache(maxsize=256)
+def _is_misspelt(key: str) -> bool:
+    return key != QUEUE_NAME and is_near_miss(key, QUEUE_NAME)
 
 
 def _label(obj: Pod | Group) -> str:

@@ -93,3 +93,12 @@ def test_a_replay_names_the_parent_to_open():
     jobs, notes = [{"submit": 0, "duration": 10, "gpus": 1, "queue": "leaf"}], []
     replay_trace(jobs, "1x8gpu", policy="drf", queues=[CLOSED, MIDDLE, LEAF], on_note=notes.append)
     assert "open queue top above it" in " ".join(notes)
+
+
+def test_the_children_close_in_the_state_of_an_earlier_release():
+    engine = applied(Queue("top"), MIDDLE, LEAF)
+    engine.core.world.set_queue("top", CLOSED)
+    state = engine.lifecycle.export_state()
+    del state["statements"]
+    engine.lifecycle.restore_state(state)
+    assert engine.core.world.queues["leaf"].state == "Closed"
