@@ -7,11 +7,12 @@ a few orders that follow from the candidates' sizes.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from fractions import Fraction
 from typing import Literal
 
-from gangsched_framework.volcano import NodeInfo, Session, TaskInfo
+from gangsched_framework.volcano import JobInfo, NodeInfo, Session, TaskInfo
 
 Family = Literal["preemptable", "reclaimable"]
 Answers = dict[str, Sequence[TaskInfo]]
@@ -19,6 +20,8 @@ Answers = dict[str, Sequence[TaskInfo]]
 
 _JUDGE_EACH_JOB = ("priority", "conformance", "gang", "drf")
 """The plugins whose answer for one job's candidates does not depend on the candidates of other jobs."""
+_REFUSE_IN_ANY_ORDER = ("priority", "conformance", "gang")
+"""If one of these allows no candidate, its tier names no victim in any order."""
 _MOST_KINDS = 4
 """So many kinds of candidates get an order that begins with them."""
 
@@ -36,11 +39,13 @@ def further_orders(
         return
     if family == "reclaimable":
         yield candidates[::-1]  # gang allows a job's first candidates, and capacity its last
-    if not _order_may_matter(candidates, answers):
+    if not _order_may_matter(candidates, answers) or _is_hopeless(session, family, task, node, candidates, answers):
         return
     heap = session.victim_queue(candidates, task)
     as_evicted = [heap.pop() for _ in candidates]  # capacity goes by this order, whichever it is given
-    best_first = sorted(as_evicted, key=lambda each: _usefulness(each, task, node), reverse=True)
+    # Of equally useful tasks, the smallest uses up the least of a share. Their names must not decide.
+    smallest_first = sorted(as_evicted, key=lambda each: (each.priority, each.request))
+    best_first = sorted(smallest_first, key=lambda each: _usefulness(each, task, node), reverse=True)
     for order in dict.fromkeys(map(tuple, (*_led_by_each_kind(best_first), as_evicted))):
         yield _protected_last(session, family, task, order)
 
@@ -54,6 +59,38 @@ def _order_may_matter(candidates: Sequence[TaskInfo], answers: Answers) -> bool:
         return False
     jobs = {each.job for each in candidates}
     return len(jobs) < len(candidates) and len(jobs) < len({(each.job, kind_of(each)) for each in candidates})
+
+
+def _is_hopeless(
+    session: Session, family: Family, task: TaskInfo, node: NodeInfo, candidates: Sequence[TaskInfo], answers: Answers
+) -> bool:
+    """Whether gang or drf allows too little in every order. In a full cluster, that holds for most nodes."""
+    asked = [each for each in session.callbacks[family] if each[0] in answers]
+    closed = {tier for plugin, tier, _ in asked if plugin in _REFUSE_IN_ANY_ORDER and not answers[plugin]}
+    if len({tier for _, tier, _ in asked} - closed) > 1:  # the order may decide which tier names the victims
+        return False
+    deciding = {plugin: choose for plugin, tier, choose in asked if tier not in closed}
+    # gang has no say if it agrees with priority on no victim. Otherwise it allows each job a fixed number.
+    if "gang" in deciding and not set(answers["gang"]).isdisjoint(answers.get("priority", candidates)):
+        return not _may_free_enough(task, node, candidates, Counter(each.job for each in answers["gang"]))
+    if "drf" in deciding and family == "preemptable":  # it allows the most tasks of one size if those come first
+        sizes = dict.fromkeys(each.request for each in candidates)
+        by_size = ([each for each in candidates if each.request == size] for size in sizes)
+        allowed = [each for alike in by_size for each in deciding["drf"](task, alike) or ()]
+        return not _may_free_enough(task, node, allowed, Counter(each.job for each in allowed))
+    return False
+
+
+def _may_free_enough(task: TaskInfo, node: NodeInfo, candidates: Sequence[TaskInfo], most: Counter[JobInfo]) -> bool:
+    """Whether each resource that the node lacks can be freed with at ``most`` so many candidates of each job."""
+    for at, amount in task.needs:
+        if (lack := amount - node.future_idle[at]) <= 0:
+            continue
+        for job, count in most.items():
+            lack -= sum(sorted(each.request[at] for each in candidates if each.job is job)[-count:])
+        if lack > 0:
+            return False
+    return True
 
 
 def _usefulness(victim: TaskInfo, task: TaskInfo, node: NodeInfo) -> tuple[Fraction, Fraction]:
