@@ -21,6 +21,7 @@ from gangsched.why.state.jobs import Job, Jobs
 from gangsched.why.state.nodes import shapes_of
 from gangsched.why.wording import counted, listed
 from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.runtime.in_tree import is_in_tree
 
 Row = tuple[str, ...]
 _DIGITS = re.compile(r"[0-9]+")
@@ -50,7 +51,8 @@ def run_summary(
     }
     present = [job for job in ordered if job.pods or job in answers]
     parts = [_head(cluster, present, len(podless), len(evicted), namespace)]
-    by_age = other_starts_by_age(cluster, (job.name for job in ordered))
+    # The comparison forks the engine, which would copy a user's plugin or construct it a second time.
+    by_age = {} if _has_users_plugins(engine) else other_starts_by_age(cluster, (job.name for job in ordered))
     parts += _fitted({**tables, ("TREE", "NOTE"): sorted(by_age.items())}, width)
     bound = (cluster.pods[key] for key in engine.bindings if is_shown(key, namespace))
     if simulated := sum(map(cluster.facts.is_observed, bound)):
@@ -58,6 +60,12 @@ def run_summary(
     if any(job in answers for job in ordered):
         parts.append("For remedies, run gangsched why KIND/NAME. For the scheduler's own messages, add -o wide.")
     return "\n\n".join(parts)
+
+
+def _has_users_plugins(engine: Engine) -> bool:
+    enabled = [plugin for framework in engine.core.frameworks.values() for plugin in framework.plugins.values()]
+    built_in = (isinstance(each, str) and each.startswith("gangsched_plugins.") for each in engine.supplied_plugins)
+    return not (all(map(is_in_tree, enabled)) and all(built_in))
 
 
 def tree_summary(
