@@ -50,8 +50,6 @@ class Edits:
         self._retry(root, (pod for leaf in forest.leaves_below(key) for pod in forest.pods(leaf).values()))
 
     def _retry(self, job: EntityKey | None, pods: Iterable[Pod]) -> None:
-        if job is not None:
-            self._backlog.edited(job)
         # A pod that holds a node may have become a victim. With shares, even a waiting pod counts for its queue.
-        if any(self._backlog.has_shares or pod.node_name or pod.status.nominated_node_name for pod in pods):
-            self._backlog.release()
+        frees_room = any(self._backlog.has_shares or pod.node_name or pod.status.nominated_node_name for pod in pods)
+        self._backlog.note_edit(job, frees_room)

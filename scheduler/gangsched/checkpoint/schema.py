@@ -83,7 +83,7 @@ STATE = _keys(
             "arrivals in_flight",
             entities=[(_ENTITY, None, None)],
             incomplete=[(None, _QUEUED_POD)],
-            backlog=_keys("paused_at edited"),
+            backlog=_keys("paused_at edited", reactions=_keys("failed_at time postponed counts since_failure")),
         ),
         permits=_keys(
             "verdicts to_activate refusal",

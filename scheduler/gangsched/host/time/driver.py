@@ -194,7 +194,7 @@ class Driver:
             engine.core.retries.try_every_pod()
             tried.count_present_waits(waiting)
         while len(reports) != max_cycles:
-            head = self._peek()
+            head = self._peek(tried)
             if head is None or (head in tried and head not in in_front and not self._needs_no_pop(head)):
                 if head is not None:  # this entity is retried whenever a timer fires, so no timer may be skipped
                     engine.core.queue.resume_all()
@@ -230,12 +230,14 @@ class Driver:
             tried.note_waits(report, waiting)
         return False
 
-    def _peek(self) -> EntityKey | None:
+    def _peek(self, tried: Tried) -> EntityKey | None:
         """Return the key of the next job. If there is none, pause the backlog, as a step without a job does."""
         core = self._engine.core
         head = core.peek()
-        if head is None and (backlog := core.queue.waiting.backlog) is not None:
-            backlog.pause()
+        if (backlog := core.queue.waiting.backlog) is not None:
+            tried.follow_edits(backlog.reactions.version)
+            if head is None:
+                backlog.pause()
         return head
 
     def _needs_no_pop(self, head: EntityKey) -> bool:

@@ -36,6 +36,7 @@ class Tried:
 
     def __init__(self, waits: int) -> None:
         self._most_waits = waits
+        self._edits_version = 0
         self._refused: dict[EntityKey, None] = {}
         self._waits: dict[str, int] = {}
         self._nominations: dict[EntityKey, int] = {}
@@ -57,6 +58,12 @@ class Tried:
     def clear(self) -> None:
         """Forget the failed scheduling attempts, so that each job that did not fit gets another attempt."""
         self._refused.clear()
+
+    def follow_edits(self, version: int) -> None:
+        """Forget the failed attempts if a controller has edited a job since. See ``Reactions.version``."""
+        if version != self._edits_version:
+            self._edits_version = version
+            self.clear()
 
     def forget_waits(self) -> None:
         """Reset the counts of waits at Permit and of nominations. Call this when the cluster has changed."""
