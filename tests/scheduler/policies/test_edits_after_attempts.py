@@ -73,3 +73,20 @@ def test_a_users_backfill_plugin_is_asked_again_at_a_later_time():
     engine.advance("20m")
     engine.run()
     assert list(engine.bindings) == ["default/a", "default/c"]
+
+
+def test_a_job_starts_once_a_users_sort_has_aged_it_to_the_front():
+    class SmallFirstAfterTenMinutes:
+        def __init__(self, args, handle):
+            self.clock = handle.clock
+
+        def sort_key(self, job):
+            return (job.requests.get("nvidia.com/gpu") if self.clock.time >= 600 * SECOND else 0, job.sequence)
+
+    engine = Engine(policy="strict-fifo", plugins=[SmallFirstAfterTenMinutes])
+    engine.apply(node(), pod("a", 4).obj(), pod("b", 8).obj(), pod("c", 2).obj())
+    engine.run()
+    assert list(engine.bindings) == ["default/a"]
+    engine.advance("20m")
+    engine.run()
+    assert list(engine.bindings) == ["default/a", "default/c"]
