@@ -601,7 +601,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "kube/reconcile",
         "running pods are not validated",
-        "            scheduled += forest.scheduled_pods(leaf.key).values()",
+        "            scheduled += forest.scheduled_to_compare(leaf.key, fields)",
         "            pass",
     ),
     _engine(

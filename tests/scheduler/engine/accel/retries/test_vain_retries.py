@@ -80,7 +80,7 @@ def gang_that_fits_only_on_nodes_without_a_rack():
 
 RIVAL = make_pod("rival").requests(gpu=99).annotation(QUEUE, "b").obj()
 RIVAL_IN_OWN_QUEUE = make_pod("rival").requests(gpu=99).annotation(QUEUE, "a").obj()
-"""Applying this lets queue a deserve the whole cluster, and is no release."""
+"""Applying this lets queue a deserve the whole cluster."""
 
 
 def tree_beyond_its_share():
@@ -130,15 +130,16 @@ def test_other_rules_of_placement_backfill_and_the_oracle_get_every_attempt(opti
 
 
 @pytest.mark.parametrize("forks", [False, True])
-def test_a_job_that_was_skipped_at_its_limit_waits_for_a_release_like_a_rejected_one(forks):
+def test_a_job_that_was_skipped_at_its_limit_starts_when_a_rival_leaves_its_queue(forks):
     engine = tree_beyond_its_share()
     assert cycles_at_a_release(engine) == []
     engine = engine.fork() if forks else engine
 
+    assert engine.run_ready() == []
+
     engine.apply(RIVAL_IN_OWN_QUEUE)
 
-    assert engine.run_ready() == []
-    assert "job" in cycles_at_a_release(engine)
+    assert "job" in [report.entity.name for report in engine.run_ready()]
     assert engine.bindings
 
 
