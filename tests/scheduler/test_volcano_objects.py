@@ -108,8 +108,8 @@ def test_nobody_is_evicted_for_a_job_above_the_capability():
         (
             (),
             [
-                "Queue/team: spec.capability is not honoured, because profile volcano has no fair sharing,"
-                ' and so reads no queues; use policy="proportion" or --policy proportion'
+                "Queue/team: spec.capability is not honoured: profile volcano has no fair sharing;"
+                ' use policy="proportion" or --policy proportion'
             ],
         ),
         (

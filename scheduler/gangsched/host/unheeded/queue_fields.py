@@ -54,7 +54,8 @@ def unread_fields(
 
     A profile without fair sharing gets one warning for all fields. If it ``is_baseline``, only a limit causes that.
     """
-    because = f"is not honoured, because profile {profile.profile.scheduler_name}"
+    scheduler = profile.profile.scheduler_name
+    because = f"is not honoured, because profile {scheduler}"
     unread = list(_unread(_readers(profile), used, queues))
     if profile.fair_order is not None:
         for field, setters in unread:
@@ -62,7 +63,7 @@ def unread_fields(
             yield about(setters, f"{field.path} {because} {lack}; {field.fix}")
     elif unread := [(field, setters) for field, setters in unread if field.is_limit or not is_baseline]:
         field, setters = unread[0]
-        yield about(setters, f"{field.path} {because} has no fair sharing, and so reads no queues; {field.fix}")
+        yield about(setters, f"{field.path} is not honoured: profile {scheduler} has no fair sharing; {field.fix}")
     elif not is_baseline and names.PRIORITY_SORT in profile.plugins:  # any other sort was chosen on purpose
         yield about(used, f"the queue {because} has no fair sharing; {_USE_PROPORTION}")
 
