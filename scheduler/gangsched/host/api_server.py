@@ -570,9 +570,7 @@ class ApiServer:
         if known is not None and is_assumed(obj):  # the template that a ComputeDomain names exists already
             return
         if isinstance(known, Pod) and isinstance(obj, Pod):
-            obj = sharing_equal_parts(known, obj)
-            if not replace and obj.workload is None:  # kubectl apply keeps the ownerReferences
-                obj = evolve(obj, workload=known.workload, owner=known.owner)
+            obj = _next_version(known, obj, replace=replace)
         elif isinstance(obj, Pod) and obj.workload is None and self.eviction_effects.removals:
             # A new pod must not inherit the eviction of an earlier pod with its name.
             self.eviction_effects.removals.pop(holder_of(obj), None)
@@ -582,7 +580,7 @@ class ApiServer:
             if known is None and not self.is_controller_acting:
                 known = self.outages.down.get(obj.name)
             self._warn_of_node(known, obj)
-            if is_own_object and replace and isinstance(known, Node):
+            if is_own_object and isinstance(known, Node):
                 obj = replaced_node(known, obj)
             obj = self.assumed_claims.joining(obj, self.outages.down)
         if isinstance(obj, Pool):
@@ -776,3 +774,11 @@ def _check_pool(pool: Pool) -> None:
     except InputError as error:
         error.label = f"Pool/{pool.name}"
         raise
+
+
+def _next_version(known: Pod, pod: Pod, *, replace: bool) -> Pod:
+    """Return the pod with what it takes over from the known one. ``kubectl apply`` keeps the ownerReferences."""
+    pod = sharing_equal_parts(known, pod)
+    if not replace and pod.workload is None:
+        return evolve(pod, workload=known.workload, owner=known.owner)
+    return pod

@@ -133,9 +133,13 @@ def compare(unchanged: Simulator, changed: Simulator, drained: Mapping[str, str]
         pods = len((new.get(name) or old[name]).pods) or (len(keys) if failure else 0)
         anyway = _lost_count(unchanged, evicted)
         effects.append(Effect(name, kind, before, after, pods, evicted, answers.get(name), failure, restart, anyway))
+    return sorted(_with_child_order(after_run, effects), key=lambda effect: list(_EFFECTS).index(effect.kind))
+
+
+def _with_child_order(after_run: Cluster, effects: list[Effect]) -> list[Effect]:
+    """Return the effects, each with a note if kube-scheduler's order of children would change its job's start."""
     by_age = other_starts_by_age(after_run, (effect.job for effect in effects))
-    effects = [evolve(effect, by_age=by_age.get(effect.job, "")) for effect in effects]
-    return sorted(effects, key=lambda effect: list(_EFFECTS).index(effect.kind))
+    return [evolve(effect, by_age=by_age.get(effect.job, "")) for effect in effects]
 
 
 def _answers(

@@ -62,8 +62,7 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
     """
     told, skipped = len(changed.decoder.warnings), dict(changed.decoder.skipped)
     evicted, queue_check = _change(changed, trial, finished)
-    earlier = unheeded_input(unchanged, more_pods=True)
-    unheeded = [text for text in unheeded_input(changed, more_pods=True) if text not in earlier]
+    unheeded = _newly_unheeded(unchanged, changed)
     rules = [*obstacles_of_pending(changed), *Caveats(changed).of_pending(), *finished.caveats()]
     rules += unseen.unread_changes(skipped, changed.decoder.skipped)
     rules += unseen.deleted_pods(unchanged, changed, [name for name in trial.delete if isinstance(name, str)])
@@ -100,6 +99,12 @@ def run_trial(trial: Trial, unchanged: Simulator, changed: Simulator, finished: 
         judged_jobs=judged,
         not_judged=list(dict.fromkeys(rules)),
     )
+
+
+def _newly_unheeded(unchanged: Simulator, changed: Simulator) -> list[str]:
+    """Return the warnings about what the change states in vain."""
+    earlier = unheeded_input(unchanged, more_pods=True)
+    return [text for text in unheeded_input(changed, more_pods=True) if text not in earlier]
 
 
 def _change(changed: Simulator, trial: Trial, finished: FinishedPods) -> tuple[dict[str, str], QueueCheck]:

@@ -128,10 +128,14 @@ class Links:
         elif meta and self._context.has_cluster_pods and is_workload:
             if (meta.get("uid") or is_from_server(manifest)) and wants_pods(manifest):
                 self._expected[key_of_manifest(manifest)] = manifest, where
-        if decoded and isinstance(decoded[0], PodGroup):
-            self._has_coscheduling |= decoded[0].api_group == COSCHEDULING_API
-        if decoded and isinstance(decoded[0], PodDisruptionBudget) and not _is_observed(manifest.get("status") or {}):
-            self._budgets[decoded[0].namespace, decoded[0].name] = manifest.get("spec") or {}
+        if decoded:
+            self._note_object(decoded[0], manifest)
+
+    def _note_object(self, obj: ClusterObject, manifest: Raw) -> None:
+        if isinstance(obj, PodGroup):
+            self._has_coscheduling |= obj.api_group == COSCHEDULING_API
+        elif isinstance(obj, PodDisruptionBudget) and not _is_observed(manifest.get("status") or {}):
+            self._budgets[obj.namespace, obj.name] = manifest.get("spec") or {}
 
     def _note_controller(self, kind: str, meta: Raw) -> None:
         for owner in meta["ownerReferences"]:

@@ -74,11 +74,14 @@ def _is_hopeless(
     if "gang" in deciding and not set(answers["gang"]).isdisjoint(answers.get("priority", candidates)):
         return not _may_free_enough(task, node, candidates, Counter(each.job for each in answers["gang"]))
     if "drf" in deciding and family == "preemptable":  # it allows the most tasks of one size if those come first
-        sizes = dict.fromkeys(each.request for each in candidates)
-        by_size = ([each for each in candidates if each.request == size] for size in sizes)
-        allowed = [each for alike in by_size for each in deciding["drf"](task, alike) or ()]
+        allowed = [each for alike in _by_size(candidates) for each in deciding["drf"](task, alike) or ()]
         return not _may_free_enough(task, node, allowed, Counter(each.job for each in allowed))
     return False
+
+
+def _by_size(candidates: Sequence[TaskInfo]) -> Iterator[list[TaskInfo]]:
+    for size in dict.fromkeys(each.request for each in candidates):
+        yield [each for each in candidates if each.request == size]
 
 
 def _may_free_enough(task: TaskInfo, node: NodeInfo, candidates: Sequence[TaskInfo], most: Counter[JobInfo]) -> bool:
