@@ -18,9 +18,9 @@ from gangsched_framework.errors import ConfigurationError, did_you_mean, on_one_
 from gangsched_framework.handle import Handle
 from gangsched_framework.runtime.guards import warn_of
 
-_NAME_OF_ARGS = re.compile(r"_*(|a|(\w+_)?(args|arguments|cfg|conf|config|options|opts|params|settings))_*")
-_NAME_OF_HANDLE = re.compile(r"_*(|h|(\w+_)?(handle|context|ctx|fh|framework|fw|fwk))_*")
-_TYPE_OF_SETTING = re.compile(r"(<class '|typing\.|Optional\[)*(str|int|float|bool|list|set)\b")
+_NAME_OF_ARGS = r"_*(|a|(\w+_)?(args|arguments|cfg|conf|config|options|opts|params|settings))_*"
+_NAME_OF_HANDLE = r"_*(|h|(\w+_)?(handle|context|ctx|fh|framework|fw|fwk))_*"
+_TYPE_OF_SETTING = r"(<class '|typing\.|Optional\[)*(str|int|float|bool|list|set)\b"
 _MEMBERS_OF_HANDLE = frozenset(name for name in dir(Handle) if not name.startswith("_"))
 
 
@@ -39,7 +39,7 @@ def construct_installed(cls: type[Any], plugin: object, args: Mapping[str, Any],
         return
     parameters = inspect.signature(cls).parameters
     first, second, *_ = parameters
-    usual_names = [_NAME_OF_ARGS.fullmatch(first), _NAME_OF_HANDLE.fullmatch(second)]
+    usual_names = [re.fullmatch(_NAME_OF_ARGS, first), re.fullmatch(_NAME_OF_HANDLE, second)]
     keys = without_type_meta(args, parameters)
     names_parameter = first in keys or second in keys
     resembles_keywords = bool(keys) and all(did_you_mean(str(key), parameters) for key in keys)  # even if misspelt
@@ -74,7 +74,7 @@ def _names_args_and_handle(cls: type[Any]) -> bool:
     first, second = _first_two(cls)
     if second.name.strip("_") == "handle" or re.search(r"\bHandle\b", str(second.annotation)):
         return True
-    return first.name.strip("_") == "args" and bool(_NAME_OF_HANDLE.fullmatch(second.name))
+    return first.name.strip("_") == "args" and bool(re.fullmatch(_NAME_OF_HANDLE, second.name))
 
 
 def _may_take_args_and_handle(cls: type[Any]) -> bool:
@@ -83,7 +83,7 @@ def _may_take_args_and_handle(cls: type[Any]) -> bool:
         return False
     first, second = (each.default for each in pair)
     is_placeholder = second is None or second is ... or type(second) is object
-    is_typed_as_setting = any(_TYPE_OF_SETTING.match(str(each.annotation)) for each in pair)
+    is_typed_as_setting = any(re.match(_TYPE_OF_SETTING, str(each.annotation)) for each in pair)
     return is_placeholder and not isinstance(first, str | int | float) and not is_typed_as_setting
 
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import logging
 import re
 from collections.abc import Iterable, Iterator
-from functools import lru_cache
-from typing import Protocol, Self
+from functools import cache, lru_cache
+from typing import TYPE_CHECKING, Protocol, Self
 
 from gangsched.config.model import SchedulerConfig
 from gangsched.engine.scheduler import Scheduler
@@ -16,6 +15,11 @@ from gangsched.manifests import Decoder
 from gangsched.notes import logs_warnings
 from gangsched_framework.errors import on_one_line
 
+if TYPE_CHECKING:
+    from logging import Logger
+
+_WARNING = 30
+"""The value of ``logging.WARNING``."""
 MOST_REMEMBERED = 4096
 """How many texts a process remembers as logged."""
 _OBJECTS_PER_CALL = 20
@@ -24,7 +28,13 @@ _SMALL_INPUT = 200
 """With up to this many Queues and warnings, even a short call checks each change of the input."""
 _COUNT_OF_OTHERS = re.compile(r" \([\d,]+ more\)| and others(?=: )")
 
-_LOGGER = logging.getLogger("gangsched")
+
+@cache
+def logger() -> Logger:
+    """Return the logger ``gangsched``. Commands and replays never need it, so they do not import ``logging``."""
+    import logging
+
+    return logging.getLogger("gangsched")
 
 
 class _Engine(Protocol):
@@ -87,7 +97,7 @@ class WarningLog:
         self.requests = api.requests
         if self.open_calls or api.lifecycle.is_busy:
             return
-        if logs_warnings.get() and _LOGGER.isEnabledFor(logging.WARNING):
+        if logs_warnings.get() and logger().isEnabledFor(_WARNING):
             self._log(self._new_warnings(engine, is_short_call=is_short_call))
 
     def mark_as_reported(self, engine: _Engine) -> None:
@@ -130,7 +140,7 @@ class WarningLog:
         for text in warnings:
             if (key := _without_count(text)) not in self.reported and not (logged := _logged_as(key)):
                 logged.append(text)
-                _LOGGER.warning(on_one_line(text))
+                logger().warning(on_one_line(text))
 
 
 def _state_of_input(engine: _Engine) -> object:

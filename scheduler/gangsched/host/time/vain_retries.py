@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Iterable
 from typing import Protocol
 
@@ -10,6 +9,7 @@ from gangsched.engine.model.report import SESSION, CycleReport
 from gangsched.engine.slow_paths import lacking_pod_scope, unrepeatable
 from gangsched.host.default import Host
 from gangsched.host.time.playback import PlayedEngine
+from gangsched.host.warning_log import logger
 from gangsched_framework.framework import Framework
 from gangsched_framework.profile import STAND_IN
 from gangsched_framework.registry import Registry
@@ -98,4 +98,4 @@ class VainRetries:
             f"this call has retried waiting jobs {MANY_RETRIES:,} times in vain; Engine(idle=True) makes the same "
             "decisions, but skips such retries and their reports"
         )
-        logging.getLogger("gangsched").warning(text)
+        logger().warning(text)
