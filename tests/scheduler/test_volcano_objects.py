@@ -108,7 +108,7 @@ def test_nobody_is_evicted_for_a_job_above_the_capability():
         (
             (),
             [
-                "Queue/team: spec.capability is not honoured: profile volcano has no fair sharing;"
+                "Queue/team: spec.capability is not honoured, because the profile has no fair sharing;"
                 ' use policy="proportion" or --policy proportion'
             ],
         ),

@@ -96,7 +96,7 @@ class Check:
             from gangsched.host.kueue.by_weight import not_carried_over  # most inputs never need Kueue
 
             warnings += not_carried_over(core.world.queues.values())
-        return warnings
+        return list(dict.fromkeys(warnings))  # several profiles may serve one Queue
 
     def _of_profile(self, scheduler: str, profile: Framework) -> Iterator[str]:
         by_profile = f"not honoured by the kube profile {scheduler}"

@@ -54,8 +54,7 @@ def unread_fields(
 
     A profile without fair sharing gets one warning for all fields. If it ``is_baseline``, only a limit causes that.
     """
-    scheduler = profile.profile.scheduler_name
-    because = f"is not honoured, because profile {scheduler}"
+    because = f"is not honoured, because profile {profile.profile.scheduler_name}"
     unread = list(_unread(_readers(profile), used, queues))
     if profile.fair_order is not None:
         for field, setters in unread:
@@ -63,7 +62,7 @@ def unread_fields(
             yield about(setters, f"{field.path} {because} {lack}; {field.fix}")
     elif unread := [(field, setters) for field, setters in unread if field.is_limit or not is_baseline]:
         field, setters = unread[0]
-        yield about(setters, f"{field.path} is not honoured: profile {scheduler} has no fair sharing; {field.fix}")
+        yield about(setters, f"{field.path} is not honoured, because the profile has no fair sharing; {field.fix}")
     elif not is_baseline and names.PRIORITY_SORT in profile.plugins:  # any other sort was chosen on purpose
         yield about(used, f"the queue {because} has no fair sharing; {_USE_PROPORTION}")
 
