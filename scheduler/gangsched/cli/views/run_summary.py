@@ -52,7 +52,7 @@ def run_summary(
     present = [job for job in ordered if job.pods or job in answers]
     parts = [_head(cluster, present, len(podless), len(evicted), namespace)]
     # The comparison forks the engine, which would copy a user's plugin or construct it a second time.
-    by_age = {} if _has_users_plugins(engine) else other_starts_by_age(cluster, (job.name for job in ordered))
+    by_age = {} if _has_users_plugins(engine, cluster) else other_starts_by_age(cluster, (job.name for job in ordered))
     parts += _fitted({**tables, ("TREE", "NOTE"): sorted(by_age.items())}, width)
     bound = (cluster.pods[key] for key in engine.bindings if is_shown(key, namespace))
     if simulated := sum(map(cluster.facts.is_observed, bound)):
@@ -62,8 +62,8 @@ def run_summary(
     return "\n\n".join(parts)
 
 
-def _has_users_plugins(engine: Engine) -> bool:
-    enabled = [plugin for framework in engine.core.frameworks.values() for plugin in framework.plugins.values()]
+def _has_users_plugins(engine: Engine, cluster: Cluster) -> bool:
+    enabled = [plugin for framework in cluster.view.profiles.values() for plugin in framework.plugins.values()]
     built_in = (isinstance(each, str) and each.startswith("gangsched_plugins.") for each in engine.supplied_plugins)
     return not (all(map(is_in_tree, enabled)) and all(built_in))
 
