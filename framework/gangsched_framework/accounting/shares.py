@@ -5,12 +5,17 @@ Amounts are in natural units: CPUs, bytes, and a count for everything else.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from attrs import field, frozen
 
+from gangsched_framework.amount_text import natural_number
 from gangsched_framework.errors import on_one_line
 from gangsched_framework.text import columns
+
+NUMBER_COLUMNS = (1, 2, 4, *range(6, 12))
+"""The columns of ``queue_table`` that are aligned right."""
+_NONE = "-"
 
 Natural = Mapping[str, float]
 """Amounts by resource in natural units; zero amounts are left out."""
@@ -112,8 +117,36 @@ class SharesView:
     tree: TreeShare | None = None
 
     def __str__(self) -> str:
-        from gangsched_framework.accounting import shares_table  # it imports this module
-
-        table = columns(shares_table.queue_table(self), shares_table.NUMBER_COLUMNS)
+        table = columns(queue_table(self), NUMBER_COLUMNS)
         refusals = (on_one_line(queue.refusal) for queue in self.queues if queue.refusal)
-        return "\n\n".join((on_one_line(shares_table.policy_line(self)), table, *refusals))
+        return "\n\n".join((on_one_line(policy_line(self)), table, *refusals))
+
+
+def policy_line(view: SharesView) -> str:
+    policy = view.policy.replace("Proportion measures", "the shares follow Proportion and do not affect scheduling")
+    return f"policy: {policy}"
+
+
+def queue_table(view: SharesView, *, wide: bool = False) -> list[list[str]]:
+    """Return a header, and a row for each queue and resource. ``wide`` adds the limits."""
+    header = ["QUEUE", "WEIGHT", "SHARE", "STATE", "PODS", "RESOURCE", "ALLOCATED", "DESERVED", "REQUEST"]
+    rows = [[*header, *(["GUARANTEE", "CAPABILITY", "PRIORITY"] if wide else [])]]
+    for queue in view.queues:
+        rows += _queue_rows(queue, wide)
+    return rows
+
+
+def _queue_rows(queue: QueueShare, wide: bool) -> Iterator[list[str]]:
+    state = "Overused" if queue.overused else queue.state or "Unknown"
+    head = [queue.name, str(queue.weight), f"{queue.share:.3f}", state, str(queue.pods)]
+    names = dict.fromkeys((*queue.deserved, *queue.request, *queue.allocated, *(queue.guarantee if wide else ())))
+    for name in names or (_NONE,):
+        parts = [queue.allocated, queue.deserved, queue.request]
+        parts += [queue.guarantee, queue.capability] if wide else []
+        cells = [_amount(part, name) for part in parts]
+        yield [*head, name, *cells, *([str(queue.priority)] if wide else [])]
+        head = [""] * len(head)
+
+
+def _amount(amounts: Natural, name: str) -> str:
+    return natural_number(name, amounts[name]) if name in amounts else _NONE

@@ -18,7 +18,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.why.answers.waiting_jobs import groups_with_pods
 from gangsched.why.caveats import gates_document
 from gangsched.why.evidence.observed import without_unread_volumes
-from gangsched.why.explain.text import explain_text
+from gangsched.why.explain.explanation import explain_text
 from gangsched.why.input_notes import coscheduling_preemption
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey

@@ -13,8 +13,7 @@ import click
 
 from gangsched.api import Engine
 from gangsched.documents.yaml_writing import as_yaml
-from gangsched.engine.model.cycle_text import cycle_text
-from gangsched.engine.model.report import CycleReport
+from gangsched.engine.model.report import CycleReport, cycle_text
 from gangsched_framework.errors import on_one_line
 
 _PIPE_WIDTH = 120

@@ -22,12 +22,12 @@ from gangsched.engine.cluster.closed_queues import with_inherited_state, with_ow
 from gangsched.engine.failed_core import changing, give_up, give_up_with_time, harmless, name_cycle
 from gangsched.engine.kube.cycle import CYCLES, Cycle, EntityCycle, rehearse
 from gangsched.engine.kube.evaluate import AtChoice, Evaluation, evaluate
-from gangsched.engine.model.cycle_text import requeue_text
 from gangsched.engine.model.decisions import Decision, RecordEvent
 from gangsched.engine.model.report import SESSION, CycleReport, NewOutcome, SkippedRetries
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched.engine.model.stage_log import StageLog
 from gangsched.engine.model.trace import TraceStep
+from gangsched.engine.model.trace_text import requeue_text
 from gangsched.engine.wiring import add_copy, stop_skipping, wire
 from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.durations import go_duration

@@ -11,7 +11,7 @@ from gangsched.engine.model.trace import TraceStep
 from gangsched.replay.playing.explained import Moment
 from gangsched.traces.times import seconds
 from gangsched.why.explain import Explanation, NodeExplanation
-from gangsched.why.explain.text import explain_text
+from gangsched.why.explain.explanation import explain_text
 from gangsched.why.waiting import Waiting
 
 

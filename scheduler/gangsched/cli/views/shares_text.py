@@ -8,8 +8,15 @@ from typing import Any
 from attrs import asdict
 
 from gangsched.documents.narrow import blocks, wrapped
-from gangsched_framework.accounting.shares import JobShare, ShareRound, SharesView, TreeShare
-from gangsched_framework.accounting.shares_table import NUMBER_COLUMNS, policy_line, queue_table
+from gangsched_framework.accounting.shares import (
+    NUMBER_COLUMNS,
+    JobShare,
+    ShareRound,
+    SharesView,
+    TreeShare,
+    policy_line,
+    queue_table,
+)
 from gangsched_framework.amount_text import natural_number
 
 _NONE = "-"

@@ -17,7 +17,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.engine.model.report import CycleReport
 from gangsched.engine.model.trace import TraceStep
 from gangsched.host.server.names import namesake_hint
-from gangsched.why.explain.text import attempt_text
+from gangsched.why.explain.explanation import attempt_text
 from gangsched.why.wording import counted
 from gangsched_framework.entity_key import POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError, did_you_mean

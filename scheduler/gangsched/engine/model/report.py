@@ -1,19 +1,30 @@
-"""CycleReport: everything one cycle did, as a value."""
+"""CycleReport: everything one cycle did, as a value and as text."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from textwrap import shorten
 from typing import ClassVar, NamedTuple
 
 from attrs import field, frozen
 
-from gangsched.engine.model.decisions import Bind, Decision, Evict, RecordEvent, SetCondition, SetGroupCondition
+from gangsched.engine.model.decisions import (
+    Bind,
+    Decision,
+    Evict,
+    RecordEvent,
+    SetCondition,
+    SetGroupCondition,
+    SetGroupPhase,
+)
 from gangsched.engine.model.trace import TraceStep
+from gangsched.engine.model.trace_text import INDENT, step_lines
 from gangsched_framework.durations import go_duration
+from gangsched_framework.errors import on_one_line
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.reprs import counted
 from gangsched_framework.status import Code, Status
+from gangsched_framework.text import duration
 from gangsched_framework.values import value
 
 SESSION = EntityKey("session//volcano")
@@ -102,8 +113,6 @@ class CycleReport(_WithRequeue):
         return f"<CycleReport {self.cycle} at {go_duration(self.time)}, {self.entity}: {', '.join(parts)}>"
 
     def __str__(self) -> str:
-        from gangsched.engine.model.cycle_text import cycle_text  # it imports this module
-
         return cycle_text(self) if self.trace or hasattr(self, "_requeue") else repr(self)
 
     @property
@@ -192,3 +201,47 @@ class NewOutcome(NamedTuple):
     code: Code
     pods: Sequence[str]
     refusals: Sequence[tuple[Code, frozenset[str]]]
+
+
+def cycle_text(report: CycleReport) -> str:
+    """The cycle as lines that are indented by tree level."""
+    return "\n".join(map(on_one_line, _lines(report)))
+
+
+def _lines(report: CycleReport) -> Iterator[str]:
+    if report.jobs is not None:
+        yield f"cycle {report.cycle} at {duration(report.time)}: Volcano session"
+        yield from step_lines(report.trace)
+        phases = (each for each in report.decisions if isinstance(each, SetGroupPhase))
+        yield from (f"{INDENT}close: job {each.group.full_name} is {each.phase}" for each in phases)
+        return
+    yield f"cycle {report.cycle} at {duration(report.time)}: {report.entity}, attempt {report.attempt}"
+    yield from step_lines(report.trace)
+    if report.groups:
+        yield f"{INDENT}complete:"
+        for key, verdict in report.groups.items():
+            yield INDENT * 2 + _group(key, report.raw.get(key), verdict)
+    yield f"{INDENT}pods:" if report.pods else f"{INDENT}no pod was tried"
+    for pod, outcome in report.pods.items():
+        yield INDENT * 2 + _pod(pod, outcome)
+    if requeue := getattr(report, "_requeue", ""):
+        yield f"{INDENT}requeue: {requeue}"
+
+
+def _group(key: EntityKey, raw: Code | None, verdict: GroupVerdict) -> str:
+    status = verdict.status
+    shown = status.code.value
+    if raw is Code.SUCCESS and not status.ok:
+        shown = f"S→F {shown}"
+    elif raw is None and not status.ok:
+        shown = f"not evaluated, {shown}"
+    waiting = " (waits for preempted pods to leave)" if verdict.waiting_on_preemption else ""
+    return f"{key}: {shown}{waiting}" + (f": {status.brief}" if status.brief else "")
+
+
+def _pod(pod: str, outcome: PodVerdict) -> str:
+    if isinstance(outcome, Bind):
+        return f"{pod}: bound to {outcome.node}"
+    nominated = f" (nominated to {outcome.nominated})" if outcome.nominated else ""
+    message = f": {outcome.status.message}" if outcome.status.message else ""
+    return f"{pod}: {outcome.status.code.value}{nominated}{message}"

@@ -4,92 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from attrs import evolve, frozen
+from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
-from gangsched.engine.model.trace import TraceStep
+from gangsched.engine.model.trace import TraceStep as TraceStep
 from gangsched.engine.placing.pod_algorithm import NO_NODES, score_nodes
 from gangsched.engine.scheduler import Scheduler
-from gangsched.why.waiting import Waiting, entity_of, waiting
+from gangsched.why.explain.explanation import Explanation as Explanation
+from gangsched.why.explain.explanation import NodeExplanation as NodeExplanation
+from gangsched.why.explain.explanation import PluginScore as PluginScore
+from gangsched.why.waiting import Waiting as Waiting
+from gangsched.why.waiting import entity_of, waiting
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState
 from gangsched_framework.framework import Framework
-from gangsched_framework.objects import EntityKey, Pod
+from gangsched_framework.objects import EntityKey as EntityKey
+from gangsched_framework.objects import Pod
 from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable
 from gangsched_framework.state.node_info import NodeInfo
-from gangsched_framework.status import Code, Status, unresolvable
-
-
-@frozen
-class PluginScore:
-    """A plugin's score of one node: the ``raw`` score, the ``normalized`` one (0 to 100) and the plugin's ``weight``.
-
-    A plugin that skips the pod has no score.
-    """
-
-    plugin: str
-    raw: int
-    normalized: int
-    weight: int
-
-    @property
-    def weighted(self) -> int:
-        return self.normalized * self.weight
-
-
-@frozen
-class NodeExplanation:
-    """One node's verdict on the pod.
-
-    For a refused node, ``plugin``, ``code`` and ``message`` are those of the first plugin that refused. A feasible node
-    has the code Success.
-
-    ``total`` is None for a feasible node that an attempt would not score, because the search ends before that node or
-    tries only the pod's nominated node.
-    """
-
-    node: str
-    code: Code = Code.SUCCESS
-    plugin: str = ""
-    message: str = ""
-    scores: tuple[PluginScore, ...] = ()
-    total: int | None = None
-
-    @property
-    def feasible(self) -> bool:
-        return self.code is Code.SUCCESS
-
-
-@frozen
-class Explanation:
-    """The result of trying one pod alone, now. A bound pod is first taken off its node.
-
-    Attributes:
-        node: The node that the pod is bound to, if any.
-        nodes: Feasible nodes first, by descending total score, then by name.
-        chosen: The node that the attempt would take. If it is empty, ``message`` says why.
-        by_nodes: Why a plugin is called once per node for this pod. Empty if each handles all nodes at once.
-        waiting: The pod's state in the queue. None if it has a node.
-        attempt: The steps that the next cycle of the pod or its tree would take.
-        at_choice: True if the nodes are shown as they were when a cycle chose among them, and not as they are now.
-        placement: The placement or HyperNode to which that choice was limited, if any.
-    """
-
-    pod: str
-    entity: EntityKey
-    node: str
-    nodes: tuple[NodeExplanation, ...]
-    chosen: str
-    message: str
-    by_nodes: str
-    waiting: Waiting | None
-    attempt: tuple[TraceStep, ...] = ()
-    at_choice: bool = False
-    placement: str = ""
-
-    def __str__(self) -> str:
-        from gangsched.why.explain.text import explain_text  # it imports this module
-
-        return explain_text(self, width=120)
+from gangsched_framework.status import Code as Code
+from gangsched_framework.status import Status, unresolvable
 
 
 def explain(core: Scheduler, pod: Pod) -> Explanation:

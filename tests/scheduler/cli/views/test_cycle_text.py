@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gangsched.engine.model.cycle_text import step_lines
+from gangsched.engine.model.trace_text import step_lines
 from gangsched_framework.objects import ClusterObject
 from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pods
 

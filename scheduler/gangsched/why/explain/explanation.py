@@ -1,19 +1,93 @@
-"""Formats an ``Explanation`` as text, for ``gangsched explain`` and ``print``."""
+"""An ``Explanation``, as a value and as text for ``gangsched explain`` and ``print``."""
 
 from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 
+from attrs import frozen
+
 from gangsched.documents.columns import duration
 from gangsched.documents.narrow import blocks, with_text, wrapped
-from gangsched.engine.model.cycle_text import step_lines
 from gangsched.engine.model.trace import TraceStep
-from gangsched.why.explain import Explanation, NodeExplanation
+from gangsched.engine.model.trace_text import step_lines
 from gangsched.why.waiting import Waiting
 from gangsched_framework.errors import on_one_line
+from gangsched_framework.objects import EntityKey
+from gangsched_framework.status import Code
 
 _NONE = "-"
+
+
+@frozen
+class PluginScore:
+    """A plugin's score of one node: the ``raw`` score, the ``normalized`` one (0 to 100) and the plugin's ``weight``.
+
+    A plugin that skips the pod has no score.
+    """
+
+    plugin: str
+    raw: int
+    normalized: int
+    weight: int
+
+    @property
+    def weighted(self) -> int:
+        return self.normalized * self.weight
+
+
+@frozen
+class NodeExplanation:
+    """One node's verdict on the pod.
+
+    For a refused node, ``plugin``, ``code`` and ``message`` are those of the first plugin that refused. A feasible node
+    has the code Success.
+
+    ``total`` is None for a feasible node that an attempt would not score, because the search ends before that node or
+    tries only the pod's nominated node.
+    """
+
+    node: str
+    code: Code = Code.SUCCESS
+    plugin: str = ""
+    message: str = ""
+    scores: tuple[PluginScore, ...] = ()
+    total: int | None = None
+
+    @property
+    def feasible(self) -> bool:
+        return self.code is Code.SUCCESS
+
+
+@frozen
+class Explanation:
+    """The result of trying one pod alone, now. A bound pod is first taken off its node.
+
+    Attributes:
+        node: The node that the pod is bound to, if any.
+        nodes: Feasible nodes first, by descending total score, then by name.
+        chosen: The node that the attempt would take. If it is empty, ``message`` says why.
+        by_nodes: Why a plugin is called once per node for this pod. Empty if each handles all nodes at once.
+        waiting: The pod's state in the queue. None if it has a node.
+        attempt: The steps that the next cycle of the pod or its tree would take.
+        at_choice: True if the nodes are shown as they were when a cycle chose among them, and not as they are now.
+        placement: The placement or HyperNode to which that choice was limited, if any.
+    """
+
+    pod: str
+    entity: EntityKey
+    node: str
+    nodes: tuple[NodeExplanation, ...]
+    chosen: str
+    message: str
+    by_nodes: str
+    waiting: Waiting | None
+    attempt: tuple[TraceStep, ...] = ()
+    at_choice: bool = False
+    placement: str = ""
+
+    def __str__(self) -> str:
+        return explain_text(self, width=120)
 
 
 def explain_text(explanation: Explanation, notes: Iterable[str] = (), width: int | None = None) -> str:
