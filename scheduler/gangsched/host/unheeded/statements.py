@@ -33,7 +33,7 @@ Topic = Literal[
 
 MISTYPED_QUEUE_KEYS = frozenset(
     f"{domain}/{name}"
-    for domain in ("scheduling.volcano.sh", "volcano.sh", "scheduler.volcano.sh", "batch.volcano.sh")
+    for domain in ("scheduling.volcano.sh", "volcano.sh", "scheduler.volcano.sh")
     for name in ("queue", "queue-name", "queue_name", "queueName", "queuename")
 ) - {QUEUE_NAME}
 _QUEUE_LABELS = MISTYPED_QUEUE_KEYS | {QUEUE_NAME}
