@@ -6,21 +6,28 @@ A name that already stands there is kept.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import Protocol, TypeVar
 
 from attrs import evolve
 
 from gangsched.manifests.dumps.server import is_from_server
+from gangsched.manifests.objects.metadata import Metadata
+from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.workloads.keys import keys_of
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, EntityKey, Group, Pod
 from gangsched_framework.volcano.tiers import VOLCANO
 
-if TYPE_CHECKING:
-    from gangsched.manifests.workloads.workload import Workload
-
 _Member = TypeVar("_Member", bound=Pod | Group)
+
+
+class _Workload(Protocol):
+    """What this module reads of a ``Workload``, which itself calls ``with_queue``."""
+
+    context: Context
+    manifest: Raw
+    meta: Metadata
 
 
 def annotated_queue(manifest: Raw | None) -> str:
@@ -45,7 +52,7 @@ def in_queue_of_pods(group: Group, pods: Iterable[Pod]) -> Group:
     return in_queue(group, next(filter(None, (pod.annotations.get(QUEUE_NAME) for pod in pods)), ""))
 
 
-def in_owners_queue(workload: Workload, pod: Pod, queue: str) -> Pod:
+def in_owners_queue(workload: _Workload, pod: Pod, queue: str) -> Pod:
     """Return the pod in the ``queue`` that its owner names, unless its template names one."""
     moved = in_queue(pod, queue)
     if moved is pod or pod.group_name or VOLCANO not in pod.scheduler_name:
@@ -53,16 +60,16 @@ def in_owners_queue(workload: Workload, pod: Pod, queue: str) -> Pod:
     return moved if _may_differ_from_volcano(workload, "on the pod template") else pod
 
 
-def queue_of_volcano_job(workload: Workload, tasks: Iterable[Raw]) -> str:
+def queue_of_volcano_job(workload: _Workload, tasks: Iterable[Raw]) -> str:
     """Return a Volcano Job's ``spec.queue``, or else the queue in its own or a task's annotations, or ''."""
-    if queue := text_at(workload.spec, "queue"):
+    if queue := text_at(workload.manifest, "spec", "queue"):
         return queue
     places = (workload.manifest, *(task.get("template") for task in tasks))
     queue = next(filter(None, map(annotated_queue, places)), "")
     return queue if queue and _may_differ_from_volcano(workload, "in spec.queue") else ""
 
 
-def _may_differ_from_volcano(workload: Workload, place: str) -> bool:
+def _may_differ_from_volcano(workload: _Workload, place: str) -> bool:
     """Return whether a queue counts although Volcano reads it only at ``place``, and warn if it does.
 
     It does not count for a cluster's workload, because an answer about that must say what the real Volcano does.
@@ -74,7 +81,7 @@ def _may_differ_from_volcano(workload: Workload, place: str) -> bool:
     return True
 
 
-def with_queue(workload: Workload, objects: Sequence[ClusterObject], queue: str = "") -> list[ClusterObject]:
+def with_queue(workload: _Workload, objects: Sequence[ClusterObject], queue: str = "") -> list[ClusterObject]:
     """Return a workload's expanded objects in its queue. ``queue`` is one that its spec names."""
     own = queue or workload.meta.annotations.get(QUEUE_NAME, "")
     return _with_queues(objects, lambda pod: in_owners_queue(workload, pod, own), lambda _: own)

@@ -7,21 +7,17 @@ from collections.abc import Iterable, Iterator, Sequence
 from attrs import evolve
 
 from gangsched.engine.inspection import Inspector
-from gangsched.engine.model.trace import TraceStep as TraceStep
 from gangsched.engine.placing.pod_algorithm import NO_NODES, score_nodes
 from gangsched.engine.scheduler import Scheduler
 from gangsched.why.explain.explanation import Explanation as Explanation
 from gangsched.why.explain.explanation import NodeExplanation as NodeExplanation
 from gangsched.why.explain.explanation import PluginScore as PluginScore
-from gangsched.why.waiting import Waiting as Waiting
 from gangsched.why.waiting import entity_of, waiting
 from gangsched_framework.cycle_state import CycleState, PlacementCycleState
 from gangsched_framework.framework import Framework
-from gangsched_framework.objects import EntityKey as EntityKey
 from gangsched_framework.objects import Pod
 from gangsched_framework.runtime.run_pod import PreFilterOutcome, ScoreTable
 from gangsched_framework.state.node_info import NodeInfo
-from gangsched_framework.status import Code as Code
 from gangsched_framework.status import Status, unresolvable
 
 
