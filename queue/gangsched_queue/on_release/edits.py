@@ -44,12 +44,24 @@ class Edits:
             self.group_changed(new.key, self._forest.root(new.key))
             self._backlog.retry_rejected_by(self._registrations.of_any(event).everywhere)
 
+    def group_added(self, key: EntityKey, root: EntityKey | None) -> None:
+        """Note a new group of the tree ``root``.
+
+        Its waiting pods have counted for no queue, so it must not matter to other jobs whether they came first.
+        """
+        self._backlog.note_edit(root, any(map(_holds_node, self._pods_below(key))))
+
     def group_changed(self, key: EntityKey, root: EntityKey | None) -> None:
-        """Note that a group of the tree ``root`` was added, edited or deleted."""
-        forest = self._forest
-        self._retry(root, (pod for leaf in forest.leaves_below(key) for pod in forest.pods(leaf).values()))
+        """Note that a group of the tree ``root`` was edited or deleted."""
+        self._retry(root, self._pods_below(key))
+
+    def _pods_below(self, key: EntityKey) -> Iterable[Pod]:
+        return (pod for leaf in self._forest.leaves_below(key) for pod in self._forest.pods(leaf).values())
 
     def _retry(self, job: EntityKey | None, pods: Iterable[Pod]) -> None:
         # A pod that holds a node may have become a victim. With shares, even a waiting pod counts for its queue.
-        frees_room = any(self._backlog.has_shares or pod.node_name or pod.status.nominated_node_name for pod in pods)
-        self._backlog.note_edit(job, frees_room)
+        self._backlog.note_edit(job, any(self._backlog.has_shares or _holds_node(pod) for pod in pods))
+
+
+def _holds_node(pod: Pod) -> bool:
+    return bool(pod.node_name or pod.status.nominated_node_name)

@@ -90,3 +90,14 @@ def test_a_job_starts_once_a_users_sort_has_aged_it_to_the_front():
     engine.advance("20m")
     engine.run()
     assert list(engine.bindings) == ["default/a", "default/c"]
+
+
+@pytest.mark.parametrize("order", [list, reversed], ids=["group first", "pods first"])
+def test_a_new_gang_retries_no_other_job(order):
+    engine = Engine(policy="drf", accelerators=False)
+    engine.apply(node(), pod("a", 4).obj(), pod("b", 8).obj())
+    engine.run()
+    gang = [make_pod_group("g").min_count(2).obj(), make_pods(2, "g").requests(gpu=1).in_group("g").obj()]
+    for objects in order(gang):
+        engine.apply(objects)
+    assert [report.entity.name for report in engine.run()] == ["g"]

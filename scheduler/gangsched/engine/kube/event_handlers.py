@@ -164,7 +164,7 @@ class EventHandlers:
             self._regroup(new.key)
             self.queue.add_group(new)
             if self.queue.edits is not None:
-                self.queue.edits.group_changed(new.key, forest.root(new.key))
+                self.queue.edits.group_added(new.key, forest.root(new.key))
             self.queue.move_all(_POD_GROUP_ADD if isinstance(new, PodGroup) else _COMPOSITE_ADD, None, new)
             return
         forest.update_group(new)
