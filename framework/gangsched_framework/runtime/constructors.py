@@ -24,7 +24,7 @@ _TYPE_OF_SETTING = r"(<class '|typing\.|Optional\[)*(str|int|float|bool|list|set
 _MEMBERS_OF_HANDLE = frozenset(name for name in dir(Handle) if not name.startswith("_"))
 
 
-def construct_passed(cls: type[Any], plugin: object, args: Mapping[str, Any], handle: Handle) -> None:
+def construct_passed(cls: Any, plugin: object, args: Mapping[str, Any], handle: Handle) -> None:
     """Run the constructor of a class that a user passes. It gets keywords, unless it clearly means the other form."""
     if _names_args_and_handle(cls) and not args.keys() & inspect.signature(cls).parameters.keys():
         cls.__init__(plugin, args, handle)
@@ -32,7 +32,7 @@ def construct_passed(cls: type[Any], plugin: object, args: Mapping[str, Any], ha
         cls.__init__(plugin, **as_keywords(cls, args))
 
 
-def construct_installed(cls: type[Any], plugin: object, args: Mapping[str, Any], handle: Handle) -> None:
+def construct_installed(cls: Any, plugin: object, args: Mapping[str, Any], handle: Handle) -> None:
     """Run the constructor of an installed class. The plugin gets a warning if the form that it means is in doubt."""
     if not _may_take_args_and_handle(cls):
         construct_passed(cls, plugin, args, handle)

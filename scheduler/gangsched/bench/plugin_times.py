@@ -169,7 +169,8 @@ def _timed_methods(plugin: Any, timer: PluginTimer) -> dict[str, Callable[..., A
         if (plain_for_nodes := getattr(method, "for_nodes", None)) is not None:
             for_nodes = timer.timed(plugin.name, point, plain_for_nodes, calls=len)
             vars(methods[name]).update(for_nodes=for_nodes, __self__=plugin)
-    if callable(events := getattr(plugin, "events_to_register", None)):
+    events: Callable[[], Any] | None = getattr(plugin, "events_to_register", None)
+    if callable(events):
         methods["events_to_register"] = lambda: tuple(_timed_hint(each, plugin.name, timer) for each in events())
     if (columns := methods.get("columns")) is not None:
         methods["columns"] = lambda pod, table: _timed_columns(columns(pod, table), plugin.name, timer)
