@@ -458,6 +458,7 @@ class ApiServer:
     def _apply_together(self, given: Sequence[Source]) -> None:
         with self.applying() as batch:
             batch.watched = watched(given)
+            batch.built_nodes = {source.name for source in given if isinstance(source, Node)}
             for form, alike in groupby(given, form_of):
                 batch.add(self._read("apply", list(alike), batch), replace=form == "object")
             prefer_real_pods(batch, self.jobs, self.workloads, Facts(self._decoder.context.facts))
@@ -495,7 +496,7 @@ class ApiServer:
         workloads.note_dump(read.dumped, (obj for obj, _ in entries if isinstance(obj, Pod) and has_server_uid(obj)))
         for obj, replace in sorted(entries, key=lambda entry: not isinstance(entry[0], ResourceQuota)):
             if not batch.is_kept(obj):
-                self._put(obj, replace=replace)
+                self._put(obj, replace=replace, is_own_object=replace and batch.is_built_node(obj))
             elif (wanted := plan.kept[identity_of(obj)]) and (pod := self.admission.pod(wanted.key)):
                 self._put(evolve(pod, labels=wanted.labels, annotations=wanted.annotations), replace=False)
         for key, record in plan.records.items():

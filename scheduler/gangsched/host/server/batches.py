@@ -23,7 +23,7 @@ from gangsched.manifests.dumps.facts import OF_DUMPED, Facts, has_server_uid
 from gangsched.manifests.reading.expansion import Earlier, Expansion, Expansions, Identity, identity_of
 from gangsched.manifests.reading.own_annotations import WANTED_QUEUE
 from gangsched.manifests.workloads.registry import WorkloadKinds
-from gangsched_framework.objects import ClusterObject, Group, Pod, Queue
+from gangsched_framework.objects import ClusterObject, Group, Node, Pod, Queue
 
 
 @define
@@ -39,6 +39,8 @@ class Batch:
     """Whether a workload that exists is deleted and created again."""
     watched: Container[Identity] = ()
     """The objects that came as events of a watch."""
+    built_nodes: Container[str] = ()
+    """The names of the nodes that the user's program has given as Python objects."""
 
     def add(self, objects: Iterable[ClusterObject], *, replace: bool = False) -> None:
         self.entries += ((obj, replace) for obj in objects)
@@ -46,6 +48,9 @@ class Batch:
     def is_reported(self, obj: ClusterObject) -> bool:
         """Whether an API server reports the object. What a user resubmits is a manifest, even if it has a uid."""
         return not self.is_resubmission and (bool(uid_on_server(obj)) or identity_of(obj) in self.watched)
+
+    def is_built_node(self, obj: ClusterObject) -> bool:
+        return isinstance(obj, Node) and obj.name in self.built_nodes
 
     def is_kept(self, obj: ClusterObject) -> bool:
         """Whether the plan leaves this expanded object unapplied.

@@ -131,10 +131,11 @@ def test_an_edit_that_repeated_a_servers_labels_is_recognised_in_an_older_checkp
     assert after(engine_with(node_of_older_checkpoint(node, decoder={"created": {"Node|n-1": 1}})), edit())[1] == []
 
 
-def test_an_edit_lifts_the_taint_that_a_python_object_has_added():
+@pytest.mark.parametrize("beside", [[], [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "ml"}}]])
+def test_an_edit_lifts_the_taint_that_a_python_object_has_added(beside):
     node = make_node("n-1").capacity(pods=110).taint("gpu")
     engine = engine_with(node.obj())
-    assert after(engine, node.taint("repair").obj())[1] == ["gpu", "repair"]
+    assert after(engine, node.taint("repair").obj(), *beside)[1] == ["gpu", "repair"]
     assert after(engine, edit())[1] == ["gpu"]
 
 
