@@ -277,6 +277,8 @@ class SchedulingQueue:
         if root is None:
             return
         self.resume(root)
+        if not self.incomplete:
+            return
         pods = [(leaf, info) for leaf in self.forest.leaves_below(group.key) for info in self.incomplete.take(leaf)]
         pods.sort(key=lambda each: (each[1].timestamp, each[1].pod.key))
         for leaf, info in pods:

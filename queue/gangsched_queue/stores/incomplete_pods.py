@@ -18,6 +18,9 @@ class IncompletePods:
     def __init__(self) -> None:
         self._leaves: dict[EntityKey, dict[str, QueuedPodInfo]] = {}
 
+    def __bool__(self) -> bool:
+        return bool(self._leaves)
+
     def add(self, leaf: EntityKey, info: QueuedPodInfo) -> None:
         self._leaves.setdefault(leaf, {})[info.pod.key] = info
 

@@ -23,6 +23,7 @@ from gangsched.host.default import Host
 from gangsched.host.jobs.completions import Completions
 from gangsched.host.jobs.deadlines import Deadlines
 from gangsched.host.jobs.job_ends import JobEnds
+from gangsched.host.jobs.job_records import JobRecords
 from gangsched.host.jobs.owners import belongs_to_node, owner_chain, owner_keys
 from gangsched.host.jobs.suspensions import Suspensions
 from gangsched.host.lifecycle import Lifecycle
@@ -96,6 +97,7 @@ class ApiServer:
     """
 
     def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object]) -> None:
+        # CPython reads an object's attributes more slowly once it has 30, and every event passes through this one.
         self._host, self._core, self._decoder, self._settle = host, host.core, decoder, settle
         self.lifecycle = Lifecycle(host, decoder, settle)
         self.admission, self.workloads, self.jobs = (
@@ -104,7 +106,6 @@ class ApiServer:
             self.lifecycle.jobs,
         )
         self.progress: Progress = self.lifecycle.clock
-        self.job_records = self.lifecycle.records
         self.eviction_effects = self.lifecycle.victims.effects
         self.targets = Targets(self._core, decoder, self.workloads, self.admission)
         self._core.world.gpu_times.follow_host(self._applied_workload_of, self.admission.held)
@@ -130,7 +131,6 @@ class ApiServer:
         """Set once the input has Kueue's objects."""
         self.autoscaler: Autoscaler | None = None
         """Set once the input has a Pool."""
-        self.provisioning: ProvisioningRequests | None = None
         self.kueue_config: KueueConfig | None = None
         self.kueue_options = KueueOptions()
         self.admits_later = False
@@ -189,6 +189,14 @@ class ApiServer:
         return key in self.lifecycle.victims
 
     @property
+    def job_records(self) -> JobRecords:
+        return self.lifecycle.records
+
+    @property
+    def provisioning(self) -> ProvisioningRequests | None:
+        return None if self.autoscaler is None else self.autoscaler.requests
+
+    @property
     def has_controllers(self) -> bool:
         """False if somebody else's controllers act, and ours must not."""
         return self._host.controllers.enabled
@@ -224,7 +232,6 @@ class ApiServer:
             from gangsched.host.pools.controller import Autoscaler  # most inputs never need it
 
             self.autoscaler = Autoscaler(self, self.daemon_sets)
-            self.provisioning = self.autoscaler.requests
             self.lifecycle.add_controller(self.autoscaler)
 
     def export_controllers(self) -> State:
@@ -729,8 +736,7 @@ class ApiServer:
             return
         self.requests += 1
         self._core.queue.unpause()
-        if self.lifecycle.new_pods or self.lifecycle.new_groups:
-            self.lifecycle.note_statements()
+        self.lifecycle.note_statements()
         self.admission.retry_refused()  # a manifest may have changed a rule without changing an object
         self.lifecycle.has_work = True
         self.lifecycle.reconcile()

@@ -73,7 +73,7 @@ class AssumedClaims(Controller):
         if isinstance(obj, Pod):
             if self._admission.held and obj.spec.has_claims and obj.key in self._admission.held:
                 self._provide_for([obj])
-        elif isinstance(obj, StorageClass | PersistentVolume | Node | Pool):
+        elif isinstance(obj, (StorageClass, PersistentVolume, Node, Pool)):
             is_made_up = are_made_up([obj.template if isinstance(obj, Pool) else obj])
             self._all_made_up &= is_made_up
             if is_made_up and len(self._world.nodes) <= 1:  # pods may have come before the first node

@@ -94,6 +94,7 @@ class Lifecycle:
     """
 
     def __init__(self, host: Host, decoder: Decoder, settle: Callable[[], object]) -> None:
+        # CPython reads an object's attributes more slowly once it has 30, and every event passes through this one.
         self._host, self._core, self._decoder, self._settle = host, host.core, decoder, settle
         self._forest = host.core.world.forest
         self.admission = Admission(host, decoder.context)
@@ -119,10 +120,6 @@ class Lifecycle:
         self._grove: Grove | None = None
         """Set once there is a pod of Grove's or Dynamo's kinds."""
         self.statements = Statements(host.core.frameworks)
-        self.new_pods: dict[str, Pod] = {}
-        self.new_groups: list[Group] = []
-        """The pods and groups that ``statements`` has yet to read."""
-        self.queue_changes = 0
         self._last_actor: Controller | None = None
         self._routing: Routing | None = None
         self._declares_queues = False
@@ -201,14 +198,14 @@ class Lifecycle:
             if self._routing is not None or obj.annotations:
                 obj = self._routed(obj)
             self._put_pod(obj)
-            self.new_pods[obj.key] = obj
+            self.statements.new_pods[obj.key] = obj
         elif isinstance(obj, Group):
             if WANTED_QUEUE in obj.annotations:
                 obj = self._start_grove().routed(obj)
             self._put_group(obj)
         else:
             self._core.add(obj)
-            self.queue_changes += isinstance(obj, Queue)
+            self.statements.queue_changes += isinstance(obj, Queue)
         self.observers.call(Observer.applied, obj)
 
     def note_statements(self) -> Statements:
@@ -216,10 +213,7 @@ class Lifecycle:
 
         This waits until the end of a request, because a job may contradict itself while it is half updated.
         """
-        if self.new_pods or self.new_groups:
-            classes = self._core.world.priority_classes
-            self.statements.note_applied(self.new_pods.values(), self.new_groups, self._forest, classes)
-            self.new_pods, self.new_groups = {}, []
+        self.statements.note_new(self._forest, self._core.world.priority_classes)
         return self.statements
 
     def _declare_queue_of(self, obj: ClusterObject) -> None:
@@ -287,7 +281,7 @@ class Lifecycle:
         if pods and follows_its_pods(group):
             group = evolve(group, priority=priority_with_pods(group, max(pod.priority for pod in pods.values())))
         if pods or group.kind != POD_GROUP:
-            self.new_groups.append(group)
+            self.statements.new_groups.append(group)
         is_new = self._forest.group(group.key) is None
         self._core.add(group)
         if not is_new:

@@ -19,8 +19,11 @@ class Requests(Protocol):
     jobs: JobIndex
     workloads: Workloads
     admits_later: bool
-    provisioning: ProvisioningRequests | None
-    """None while no autoscaler answers them."""
+
+    @property
+    def provisioning(self) -> ProvisioningRequests | None:
+        """None while no autoscaler answers them."""
+        ...
 
     @property
     def has_controllers(self) -> bool: ...

@@ -145,10 +145,10 @@ class WarningLog:
 
 def _state_of_input(engine: _Engine) -> object:
     """Return a value that differs after each change that can bring a warning about the input."""
-    lifecycle = engine.api_server.lifecycle
-    told, stated = engine.decoder.context._warned, lifecycle.statements.table
+    statements = engine.api_server.lifecycle.statements
+    told, stated = engine.decoder.context._warned, statements.table
     newest = (next(reversed(told), ""), next(reversed(stated), ""))  # one entry may have gone while another came
-    return engine.config, len(told), len(stated), newest, lifecycle.queue_changes, bool(engine.core.world.nodes)
+    return engine.config, len(told), len(stated), newest, statements.queue_changes, bool(engine.core.world.nodes)
 
 
 def _without_count(text: str) -> str:

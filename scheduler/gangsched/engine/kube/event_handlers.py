@@ -16,7 +16,6 @@ from gangsched_framework.events import Action, ClusterEvent, Resource
 from gangsched_framework.objects import (
     QUEUE_NAME,
     ClusterObject,
-    CompositePodGroup,
     Condition,
     EntityKey,
     Group,
@@ -62,7 +61,7 @@ class EventHandlers:
     def add(self, obj: ClusterObject) -> None:
         """Add or update an object that is not a pod."""
         self.queue.unpause()
-        if isinstance(obj, PodGroup | CompositePodGroup):
+        if isinstance(obj, Group):
             self._set_group(obj)
         elif isinstance(obj, Node):
             self._set_node(obj)
@@ -103,7 +102,7 @@ class EventHandlers:
                 if waiting.node_name == known.name:
                     self.waiting.interrupt(waiting.pod.uid, NODE_DELETED)
             self.queue.move_all(_NODE_DELETE, known, None)
-        elif isinstance(known, PodGroup | CompositePodGroup):
+        elif isinstance(known, Group):
             root = self.world.forest.root(known.key)
             self._resume(root)
             self.world.forest.delete_group(known.key)

@@ -166,7 +166,7 @@ def changes(decision: Decision) -> bool:
     """Whether a decision changes anything another attempt could see: a binding, a nomination or an eviction."""
     if isinstance(decision, SetCondition):
         return decision.nominated_node is not None
-    return not isinstance(decision, RecordEvent) and not isinstance(decision, SetGroupCondition)
+    return not isinstance(decision, (RecordEvent, SetGroupCondition))
 
 
 @frozen(eq=False)

@@ -469,7 +469,9 @@ class Clock:
                 departures.append(Departure([key], victim_uid))
                 continue
             departures.append(self.take(key))
-        return sorted(departures, key=lambda each: (each.keys[0], each.victim_uid))
+        if len(departures) > 1:
+            departures.sort(key=lambda each: (each.keys[0], each.victim_uid))
+        return departures
 
     def take(self, key: str) -> Departure:
         """Remove the work of this root group or pod, whether or not it is due, and return its departure."""

@@ -50,6 +50,11 @@ class Statements:
 
         It also has a key ``SCHEDULER queue NAME`` for each queue in which a job has waited. The name may be empty.
         """
+        self.new_pods: dict[str, Pod] = {}
+        self.new_groups: list[Group] = []
+        """The pods and groups that ``note_new`` has yet to read."""
+        self.queue_changes = 0
+        """Grows whenever a Queue is applied."""
 
     @classmethod
     def of(cls, objects: Sequence[ClusterObject], profiles: Container[str]) -> Self:
@@ -68,6 +73,12 @@ class Statements:
         """Return the queues that this scheduler's waiting jobs have named. A job that names none gives ''."""
         start = f"{scheduler} queue "
         return [key.removeprefix(start) for key in self.table if key.startswith(start)]
+
+    def note_new(self, forest: Forest, classes: Mapping[str, PriorityClass]) -> None:
+        """Record the new pods and groups, and forget them."""
+        if self.new_pods or self.new_groups:
+            self.note_applied(self.new_pods.values(), self.new_groups, forest, classes)
+            self.new_pods, self.new_groups = {}, []
 
     def note_applied(
         self, pods: Iterable[Pod], groups: Sequence[Group], forest: Forest, classes: Mapping[str, PriorityClass]

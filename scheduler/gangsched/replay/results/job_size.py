@@ -32,5 +32,6 @@ def size_of(runs: Iterable[PodRecord]) -> JobSize:
     pods = gpus = cpu = most_pods = most_gpus = most_cpu = 0
     for _, more_pods, more_gpus, more_cpu in sorted(changes):
         pods, gpus, cpu = pods + more_pods, gpus + more_gpus, cpu + more_cpu
-        most_pods, most_gpus, most_cpu = max(most_pods, pods), max(most_gpus, gpus), max(most_cpu, cpu)
+        if more_pods > 0:
+            most_pods, most_gpus, most_cpu = max(most_pods, pods), max(most_gpus, gpus), max(most_cpu, cpu)
     return JobSize(most_pods, most_gpus / WHOLE_GPU if most_gpus % WHOLE_GPU else most_gpus // WHOLE_GPU, most_cpu)

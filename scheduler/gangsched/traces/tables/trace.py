@@ -343,13 +343,14 @@ class TableTrace:
             annotations = {**annotations, NEEDS: needs_text(minimums)}
         fields = self._group_fields("PodGroup", name, job, annotations)
         fields["minimum"] = sum(minimums.values())
-        needed = tuple((gang, gang.minimum) for gang in gangs.values())
         if self.gangs == "none":
             # Use Kubernetes' basic policy. Volcano has none, so it gets the lowest minimum, 1.
             fields |= {"minimum": 1 if self.scheduler == VOLCANO else None, "disruption_mode": "single"}
-            needed = ((needed[0][0], 1),)
         if self.scheduler != VOLCANO:
             return PodGroup(**fields, topology_key=label)
+        needed = tuple((gang, gang.minimum) for gang in gangs.values())
+        if self.gangs == "none":
+            needed = ((needed[0][0], 1),)
         return PodGroup(
             **fields,
             min_resources=_min_resources(needed),

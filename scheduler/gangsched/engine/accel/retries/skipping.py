@@ -130,7 +130,7 @@ class SkippingRetries(Retries):
         return self._take_conditions()
 
     def before_update(self, known: ClusterObject | None) -> tuple[Decision, ...]:
-        if not isinstance(known, Pod | PodGroup | CompositePodGroup):
+        if not isinstance(known, (Pod, PodGroup, CompositePodGroup)):
             return ()
         group = known.group_key if isinstance(known, Pod) else known.key
         if group is not None and (root := self._queue.forest.root(group)) is not None:
