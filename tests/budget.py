@@ -15,8 +15,8 @@ MAX_CASES_OF_A_WHOLE_GRID = 5
 IN_FULL = bool(os.environ.get("GANGSCHED_FULL_TESTS"))
 """Whether each test does as much as in CI: more examples and steps, and job-level replays on both paths."""
 
-is_default_run = False
-"""Whether this run leaves out all slow cases. ``conftest.py`` sets it before the tests are collected."""
+omits_slow_seeds = False
+"""Whether this run takes at most one slow seed of a test. ``conftest.py`` sets it before the tests are collected."""
 
 
 def quick_cases(cases, every=None, without=(), seeds=None, only=None):
@@ -81,9 +81,9 @@ def _with_extra_seeds(cases):
 def seeds(quick, total):
     """The seeds below ``total`` as pytest parameters. CI runs the first ``quick``; see also ``quick_cases``.
 
-    The default run gets only one slow seed, because pytest would build thousands of cases just to deselect them.
+    The default run and CI get only one slow seed, because pytest would build thousands of cases just to deselect them.
     """
-    return first(quick, range(min(total, quick + 1) if is_default_run else total))
+    return first(quick, range(min(total, quick + 1) if omits_slow_seeds else total))
 
 
 def first(quick, values):

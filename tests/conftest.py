@@ -46,7 +46,7 @@ def pytest_configure(config):
 @pytest.hookimpl(wrapper=True)
 def pytest_collection(session):
     """Collect the tests without the garbage collector, because nearly all that is built lasts for the session."""
-    budget.is_default_run = session.config.option.markexpr == "not slow"
+    budget.omits_slow_seeds = session.config.option.markexpr in ("not slow", "slow_in_ci")
     if not IN_FULL and not session.config.getoption("hypothesis_profile", None):
         _keep_hypothesis_from_reading_the_source()
     gc.disable()

@@ -52,9 +52,9 @@ def test_a_mark_can_name_whole_ids_and_an_outdated_one_drops_nothing():
     assert quick_cases(cases, only=["renamed"]) == cases
 
 
-@pytest.mark.parametrize("is_default_run, slow", [(True, 1), (False, 7)])
-def test_only_the_default_run_omits_the_later_slow_seeds(is_default_run, slow, monkeypatch):
-    monkeypatch.setattr("tests.budget.is_default_run", is_default_run)
+@pytest.mark.parametrize("omits_slow_seeds, slow", [(True, 1), (False, 7)])
+def test_a_run_can_omit_the_later_slow_seeds(omits_slow_seeds, slow, monkeypatch):
+    monkeypatch.setattr("tests.budget.omits_slow_seeds", omits_slow_seeds)
     assert [bool(each.marks) for each in seeds(2, 9)] == [False] * 2 + [True] * slow
 
 

@@ -14,6 +14,7 @@ def unfold(page):
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 @pytest.mark.parametrize("policies", [["fifo", "easy"], ["fifo", "easy", "sjf", "fifo+nodes=3x8gpu"]])
 def test_the_answer_is_on_the_first_screen_and_200_queues_are_folded_away(page, tmp_path, policies):
     jobs = [dict(queue=f"q{at}", submit=1500 * at, duration=700 * (at % 11), gpus=2 ** (at % 4)) for at in range(200)]

@@ -21,12 +21,12 @@ CLUSTER = [
 ]
 
 LOOPING_SEED = 2
-"""Under Volcano, its jobs evict each other for ever. That takes many seconds, so only CI runs it."""
+"""Under Volcano, its jobs evict each other for ever. That takes up to a minute, so it runs only before a release."""
 
 
 def story_seeds(quick, total):
     others = [seed for seed in range(total) if seed != LOOPING_SEED]
-    return [*first(quick, others), pytest.param(LOOPING_SEED, marks=[pytest.mark.slow, pytest.mark.slow_in_ci])]
+    return [*first(quick, others), pytest.param(LOOPING_SEED, marks=[pytest.mark.slow, pytest.mark.not_in_ci])]
 
 
 def workload(seed, scheduler):

@@ -210,6 +210,7 @@ def test_the_slice_is_what_its_readme_says() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_the_slice_replays_to_its_end_with_every_binding_checked() -> None:
     document = gangsched_json(
         *("replay", str(EXAMPLES / "philly-10-days.csv.gz"), "--nodes", "64x8gpu"),

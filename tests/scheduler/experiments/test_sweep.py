@@ -141,6 +141,7 @@ def dask(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_dask_survives_a_killed_worker_and_needs_no_shared_disk(dask, tmp_path):
     from distributed import Client
 

@@ -69,6 +69,7 @@ def test_a_replay_that_skips_idle_retries_ends_like_one_that_carries_them_out(
 
 @pytest.mark.parametrize("pre_check", [True, False], ids=["the pre-check", "no pre-check"])
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_trees_of_several_shapes_whose_gpus_no_score_looks_at_end_alike_with(pre_check: bool) -> None:
     trace = str(Path(__file__).parents[3] / "examples" / "debated-choices.jsonl.gz")
 

@@ -119,6 +119,7 @@ def test_the_parts_of_the_gpu_time_add_up_to_the_capacity(seed):
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_restarts_take_as_long_as_theory_says():
     duration, mtbf, count = 1000, 4000, 1500
     jobs = [job(f"j{number}", number * 3000, duration, 2) for number in range(count)]

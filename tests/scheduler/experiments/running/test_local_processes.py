@@ -132,6 +132,7 @@ def test_a_class_that_workers_cannot_import_gets_one_error_that_names_the_extra(
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_the_sweep_of_the_manual_works_where_workers_are_spawned():
     example = blocks("docs/reference/comparisons.md#sweeps", "python")[0]
     Path("jobs.csv").write_text("submit,duration,gpus\n" + "".join(f"{day * 86400},1,1\n" for day in range(4)))

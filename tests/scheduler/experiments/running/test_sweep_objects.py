@@ -59,6 +59,7 @@ def test_a_notebooks_class_reaches_a_new_process_and_its_runs_survive_a_restart(
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_the_cache_follows_the_code_the_globals_and_the_modules_of_a_notebook():
     assert notebook(cache="cache", closed="node-9") == [0, 0]
     assert notebook(cache="cache", closed="node-1") == [0, 1]

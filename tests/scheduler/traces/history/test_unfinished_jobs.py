@@ -117,6 +117,7 @@ def test_an_export_at_any_instant_has_every_job(replayed):
 
 
 @pytest.mark.slow
+@pytest.mark.not_in_ci
 def test_an_export_at_any_instant_has_every_job_and_no_bias(replayed):
     predicted, true = check_exports(replayed, 30)
     assert len(true) >= 20
