@@ -1,4 +1,4 @@
-"""Measures the tables of docs/reference/performance.md in one run of five to eight CPU minutes.
+"""Measures the tables of docs/reference/performance.md in one run of five to fifteen CPU minutes.
 
     python -m benchmarks.performance_page [--write]
 
