@@ -38,6 +38,8 @@ class ConservativeBackfill(ReservingBackfill):
         self._jobs: dict[str, PlannedJob] = {}
         self._unbooked: dict[str, Promise] = {}
         """Reservations from a checkpoint or an earlier plan. They wait here until ``_follow_jobs`` books them."""
+        self._first_start: int | None = None
+        """The time of the earliest reservation, if ``why_held`` has computed it since the plan last changed."""
         self._released = False
         self._starting: list[str] = []
         """The keys of the pods that the last cycle should have started on their reserved nodes."""
@@ -62,10 +64,15 @@ class ConservativeBackfill(ReservingBackfill):
     def why_held(self, job: Job) -> str:
         if (start := self.reserved_start(job.key)) is None:
             return ""
-        wait = start - self._handle.clock.time
-        if wait < 0:
-            return f"{self.name} has reserved nodes for it after a job that runs longer than planned"
-        return f"{self.name} has reserved nodes for it in {-(-wait // SECOND):,} s" if wait > 0 else ""
+        now = self._handle.clock.time
+        if start == now:
+            return ""
+        if self._first_start is None:
+            self._first_start = min(promise[0] for promise in self._promises().values())
+        # The plan expects a job that has overrun to end in the next nanosecond. Any later reservation may move with it.
+        if self._first_start < now or self._first_start == now + 1:
+            return f"{self.name} has reserved nodes for it, but a job runs longer than planned"
+        return f"{self.name} has reserved nodes for it in {-((now - start) // SECOND):,} s"
 
     # --- planning -----------------------------------------------------------------------------------------------------
 
@@ -76,6 +83,7 @@ class ConservativeBackfill(ReservingBackfill):
         """Yield the jobs whose reservation is due, then new jobs that can start now or cannot get a reservation."""
         if self._handle.snapshot.mark():  # an open cycle's assumed pods may yet be reverted
             return
+        self._first_start = None
         if not waiting:
             if self._jobs or self._unbooked:
                 self._plan, self._jobs, self._unbooked = None, {}, {}
@@ -140,6 +148,7 @@ class ConservativeBackfill(ReservingBackfill):
     def popped(self, job: Sortable, ahead_of: JobShape | None) -> None:
         """Restrict the job to its reserved nodes, or else to the nodes that no reservation needs while it runs."""
         planned, plan, now = self._jobs.pop(job.key, None), self._plan, self._handle.clock.time
+        self._first_start = None
         self._restrict(job, None)
         if planned is None or plan is None:
             return

@@ -159,3 +159,16 @@ def test_only_a_change_starts_a_job_in_an_engine_and_its_copies(policy, tmp_path
         assert not each.run()
         assert set(each.bindings) == {"default/a", "default/b"}
         assert running_after(each, pod("gated", 1).gate("example.com/gate").obj()) == {"a", "b", "small"}
+
+
+def test_a_reservation_behind_a_job_that_has_overrun_promises_no_time():
+    engine = Engine(policy="conservative")
+    running_after(engine, node(), pod("late", 8, "10s").obj())
+    running_after(engine, pod("a", 8, "30s").obj())
+    assert engine.queue_state().active[0].reason.endswith("for it in 8 s")
+    engine.run_until("1m", lambda: engine.apply(pod("b", 8, "30s").obj()))
+    for stop in ("1m", "70s", "2m"):
+        engine.run_until(stop)
+        for each in (engine, engine.fork()):
+            reasons = [waiting.reason for waiting in each.queue_state().active]
+            assert reasons == ["ConservativeBackfill has reserved nodes for it, but a job runs longer than planned"] * 2
