@@ -58,6 +58,7 @@ def test_a_hierarchy_starts_at_the_root(given):
     ("mistake", "message"),
     [
         (lambda: TEAM.weight(0), "at least 1"),
+        (lambda: TEAM.weight(1.5), "^weight: found 1.5"),
         (lambda: TEAM.capability(gpus=4), "found resource 'gpus'"),
         (lambda: TEAM.guarantee(gpu=8).capability(gpu=4).obj(), "gpu of guarantee exceeds that of capability"),
         (lambda: TEAM.hierarchy("root//team", "1/1/1"), "names with / between them"),

@@ -119,7 +119,8 @@ class _Kind:
 
 
 def _mistake(function: Callable[..., Any], name: str, what: str, allowed: str, meant: str) -> GangschedError:
-    return GangschedError(f"{function.__name__}: {name}: found {what}, but expected {allowed}{meant}")
+    where = name if name == function.__name__ else f"{function.__name__}: {name}"
+    return GangschedError(f"{where}: found {what}, but expected {allowed}{meant}")
 
 
 def _shown(value: object) -> str:
