@@ -101,6 +101,16 @@ def test_the_annotations_that_a_warning_offers_give_hdrf_the_hierarchy():
     assert (sum("/b" in key for key in engine.bindings), engine.warnings) == (6, [])
 
 
+@pytest.mark.parametrize(("weights", "is_named"), [("3", True), ("1/3", True), ("1", False)])
+def test_hierarchy_weights_without_a_path_are_named(weights, is_named):
+    pods = [pod(f"{queue}{n}", queue).obj() for queue in "ab" for n in range(8)]
+    weighted = Queue("b", annotations={"volcano.sh/hierarchy-weights": weights})
+    engine = engine_with(Queue("a"), weighted, pods, policy="hdrf")
+    engine.run()
+    assert sum("/b" in key for key in engine.bindings) == 4
+    assert [text.startswith("Queue/b:") and "without a path" in text for text in engine.warnings] == [True] * is_named
+
+
 def test_equal_values_and_what_volcano_writes_itself_cause_no_warning():
     default = make_queue("default").hierarchy("root/default", "1/1").parent("root").priority(3).obj()
     root = Queue("root", capability={"attachable-volumes": UNIT}, guarantee={GPU: UNIT})

@@ -60,6 +60,9 @@ def unread_fields(
         for field, setters in unread:
             lack = f"lacks {' or '.join(field.readers[:2])}" if field.readers else "runs no Volcano sessions"
             yield about(setters, f"{field.path} {because} {lack}; {field.fix}")
+        if is_read("annotations", profile) and (setters := list(filter(_has_weights_without_path, used))):
+            fix = f"add the annotation {HIERARCHY}, or use spec.weight"
+            yield about(setters, f"the annotation {HIERARCHY_WEIGHTS} is not honoured without a path; {fix}")
     elif unread := [(field, setters) for field, setters in unread if field.is_limit or not is_baseline]:
         field, setters = unread[0]
         yield about(setters, f"{field.path} is not honoured, because the profile has no fair sharing; {field.fix}")
@@ -144,6 +147,12 @@ def _has_hierarchy(queue: Queue) -> bool:
     levels = queue.annotations.get(HIERARCHY, "").count("/")
     weight = queue.annotations.get(HIERARCHY_WEIGHTS, "").rpartition("/")[2]
     return levels > 1 or (levels == 1 and weight not in ("1", str(queue.weight)))
+
+
+def _has_weights_without_path(queue: Queue) -> bool:
+    """Return whether the hierarchy weights lack a path and differ from ``spec.weight``, which HDRF then reads."""
+    weights = queue.annotations.get(HIERARCHY_WEIGHTS, "")
+    return not queue.annotations.get(HIERARCHY) and weights not in ("", str(queue.weight))
 
 
 def _unread_states(used: Sequence[Queue], queues: Mapping[str, Queue]) -> Iterator[tuple[Field, list[Queue]]]:
