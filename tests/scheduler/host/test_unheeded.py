@@ -9,7 +9,7 @@ from attrs import evolve, fields_dict
 from gangsched import Engine, compare, replay_trace
 from gangsched.host.unheeded.queue_fields import FIELDS, NEED_NO_WARNING
 from gangsched_framework.objects import QUEUE_NAME, Queue
-from gangsched_framework.policies import NodeGroupAffinity
+from gangsched_framework.policies import HIERARCHY_WEIGHTS, NodeGroupAffinity
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_queue
 
 GPU, UNIT = "nvidia.com/gpu", 10**9
@@ -101,11 +101,12 @@ def test_the_annotations_that_a_warning_offers_give_hdrf_the_hierarchy():
     assert (sum("/b" in key for key in engine.bindings), engine.warnings) == (6, [])
 
 
+@pytest.mark.parametrize("policy", ["hdrf", "drf", "proportion"])
 @pytest.mark.parametrize(("weights", "is_named"), [("3", True), ("1/3", True), ("1", False)])
-def test_hierarchy_weights_without_a_path_are_named(weights, is_named):
+def test_hierarchy_weights_without_a_path_are_named(weights, is_named, policy):
     pods = [pod(f"{queue}{n}", queue).obj() for queue in "ab" for n in range(8)]
-    weighted = Queue("b", annotations={"volcano.sh/hierarchy-weights": weights})
-    engine = engine_with(Queue("a"), weighted, pods, policy="hdrf")
+    weighted = Queue("b", annotations={HIERARCHY_WEIGHTS: weights})
+    engine = engine_with(Queue("a"), weighted, pods, policy=policy)
     engine.run()
     assert sum("/b" in key for key in engine.bindings) == 4
     assert [text.startswith("Queue/b:") and "without a path" in text for text in engine.warnings] == [True] * is_named
@@ -181,6 +182,21 @@ class OwnSort:
 def test_no_claim_is_made_about_a_plugin_that_could_enforce_a_limit(policy, plugin, claims):
     warnings = warnings_of(LIMITED, pod().obj(), policy=None if plugin is OwnSort else policy, plugins=[plugin])
     assert ["not honoured" in text for text in warnings if "spec.capability" in text] == claims
+
+
+@pytest.mark.parametrize(("plugin", "count"), [(OwnSort, 0), (OwnFilter, 1)])
+def test_weights_without_a_path_are_named_beside_a_users_plugin_but_not_under_a_users_sort(plugin, count):
+    weighted = Queue("a", annotations={HIERARCHY_WEIGHTS: "3"})
+    warnings = warnings_of(weighted, pod().obj(), policy=None if plugin is OwnSort else "hdrf", plugins=[plugin])
+    assert [text.startswith("Queue/a: no built-in plugin reads") for text in warnings] == [True] * count
+
+
+@pytest.mark.parametrize("has_hierarchy", [False, True])
+def test_weights_without_a_path_are_named_in_sessions_that_read_the_hierarchy(has_hierarchy):
+    config = {"actions": "allocate", "tiers": [{"plugins": [{"name": "drf", "enableHierarchy": has_hierarchy}]}]}
+    weighted = Queue("a", weight=3, annotations={HIERARCHY_WEIGHTS: "3"})  # here drf reads no spec.weight
+    warnings = engine_with(weighted, pod().scheduler("volcano").obj(), config=config).warnings
+    assert ["without a path" in text and "spec.weight" not in text for text in warnings] == [True] * has_hierarchy
 
 
 @pytest.mark.parametrize(("of_group", "of_pods", "count"), [(0, (9, 9), 1), (9, (9, 9), 0), (0, (9, 0), 0)])
@@ -281,6 +297,14 @@ def test_both_paths_of_a_replay_give_the_same_warnings():
     fast, full = (replay_trace(ROWS, "1x8gpu", full_engine=each, **options).summary for each in (False, True))
     assert fast["warnings"] == full["warnings"]
     assert len(fast["warnings"]) == 2
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+@pytest.mark.parametrize("policy", ["hdrf", "drf"])
+def test_a_replay_names_weights_without_a_path(policy, full_engine):
+    weighted = manifest("scheduling.volcano.sh/v1beta1", "Queue", "a", {"annotations": {HIERARCHY_WEIGHTS: "3"}})
+    result = replay_trace(ROWS, "1x8gpu", policy=policy, queues=[weighted], full_engine=full_engine, quiet=True)
+    assert sum("without a path" in text for text in result.summary["warnings"]) == 1
 
 
 def test_a_comparison_says_which_runs_a_warning_concerns():

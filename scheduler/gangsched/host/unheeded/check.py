@@ -11,7 +11,14 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.engine.volcano.surprises import KNOWS_NO_TREES
 from gangsched.host.api_server import ApiServer
 from gangsched.host.unheeded.queue_amounts import AmountCheck
-from gangsched.host.unheeded.queue_fields import about, has_limit, left_to_users_code, unread_fields
+from gangsched.host.unheeded.queue_fields import (
+    about,
+    has_limit,
+    is_read,
+    left_to_users_code,
+    unread_fields,
+    weights_without_path,
+)
 from gangsched.host.unheeded.statements import Statements, Topic
 from gangsched_framework.framework import Framework
 from gangsched_framework.job_rules import is_namespace_queue, queue_of
@@ -120,6 +127,8 @@ class Check:
         if used := self._used_queues(scheduler, profile):
             describe = left_to_users_code if self._may_read_queues(profile) else unread_fields
             yield from describe(profile, used, self._queues, is_baseline=self._is_baseline)
+            if profile.fair_order is not None:
+                yield from weights_without_path(used, reads_weight=is_read("weight", profile))
 
     def _ignores_priority(self, profile: Framework) -> bool:
         """Return whether a fair sort leaves priority out. A sort by arrival or duration does so by its definition."""
@@ -166,10 +175,16 @@ class Check:
             has_unknown_plugin = volcano.plugins.guards or volcano.config.not_modelled
             if not has_unknown_plugin and volcano.config.plugins.keys().isdisjoint(("proportion", "capacity")):
                 yield from self._unlimited_by_sessions()
+        if volcano is not None and (drf := volcano.config.plugins.get("drf")) and drf.hierarchy:
+            yield from weights_without_path(self._session_queues(), reads_weight=False)
         yield from self._stated(VOLCANO, texts)
 
+    def _session_queues(self) -> list[Queue]:
+        """Return the Queues that the jobs of Volcano's sessions have named."""
+        return list(filter(None, map(self._queues.get, self._statements.queues(VOLCANO))))
+
     def _unlimited_by_sessions(self) -> Iterator[str]:
-        used = list(filter(None, map(self._queues.get, self._statements.queues(VOLCANO))))
+        used = self._session_queues()
         for field in ("capability", "guarantee"):
             if setters := [queue for queue in used if getattr(queue, field)]:
                 fix = "add the plugin proportion or capacity to Volcano's configuration"

@@ -60,9 +60,6 @@ def unread_fields(
         for field, setters in unread:
             lack = f"lacks {' or '.join(field.readers[:2])}" if field.readers else "runs no Volcano sessions"
             yield about(setters, f"{field.path} {because} {lack}; {field.fix}")
-        if is_read("annotations", profile) and (setters := list(filter(_has_weights_without_path, used))):
-            fix = f"add the annotation {HIERARCHY}, or use spec.weight"
-            yield about(setters, f"the annotation {HIERARCHY_WEIGHTS} is not honoured without a path; {fix}")
     elif unread := [(field, setters) for field, setters in unread if field.is_limit or not is_baseline]:
         field, setters = unread[0]
         yield about(setters, f"{field.path} is not honoured, because the profile has no fair sharing; {field.fix}")
@@ -80,6 +77,22 @@ def left_to_users_code(
     for field, setters in unread:
         what = f"no built-in plugin of profile {profile.profile.scheduler_name} reads {field.path}"
         yield about(setters, f"{what}; unless your own code does, {field.fix}")
+
+
+def weights_without_path(used: Sequence[Queue], *, reads_weight: bool) -> Iterator[str]:
+    """Yield one warning for the ``used`` Queues whose hierarchy weights have no path.
+
+    If the scheduler ``reads_weight``, an annotation that only repeats ``spec.weight`` causes none.
+    """
+    setters = [
+        queue
+        for queue in used
+        if (weights := queue.annotations.get(HIERARCHY_WEIGHTS)) and not queue.annotations.get(HIERARCHY)
+        if not reads_weight or weights != str(queue.weight)
+    ]
+    if setters:
+        fix = f"add the annotation {HIERARCHY} for HDRF" + (", or use spec.weight" if reads_weight else "")
+        yield about(setters, f"no built-in plugin reads the annotation {HIERARCHY_WEIGHTS} without a path; {fix}")
 
 
 def is_read(name: str, profile: Framework) -> bool:
@@ -147,12 +160,6 @@ def _has_hierarchy(queue: Queue) -> bool:
     levels = queue.annotations.get(HIERARCHY, "").count("/")
     weight = queue.annotations.get(HIERARCHY_WEIGHTS, "").rpartition("/")[2]
     return levels > 1 or (levels == 1 and weight not in ("1", str(queue.weight)))
-
-
-def _has_weights_without_path(queue: Queue) -> bool:
-    """Return whether the hierarchy weights lack a path and differ from ``spec.weight``, which HDRF then reads."""
-    weights = queue.annotations.get(HIERARCHY_WEIGHTS, "")
-    return not queue.annotations.get(HIERARCHY) and weights not in ("", str(queue.weight))
 
 
 def _unread_states(used: Sequence[Queue], queues: Mapping[str, Queue]) -> Iterator[tuple[Field, list[Queue]]]:
