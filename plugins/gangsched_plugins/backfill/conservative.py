@@ -71,7 +71,7 @@ class ConservativeBackfill(ReservingBackfill):
             self._first_start = min(promise[0] for promise in self._promises().values())
         # The plan expects a job that has overrun to end in the next nanosecond. Any later reservation may move with it.
         if self._first_start < now or self._first_start == now + 1:
-            return f"{self.name} has reserved nodes for it, but a job runs longer than planned"
+            return f"{self.name} has reserved nodes for it after a job that runs longer than planned"
         return f"{self.name} has reserved nodes for it in {-((now - start) // SECOND):,} s"
 
     # --- planning -----------------------------------------------------------------------------------------------------

@@ -161,6 +161,9 @@ def test_only_a_change_starts_a_job_in_an_engine_and_its_copies(policy, tmp_path
         assert running_after(each, pod("gated", 1).gate("example.com/gate").obj()) == {"a", "b", "small"}
 
 
+BEHIND_OVERRUN = "ConservativeBackfill has reserved nodes for it after a job that runs longer than planned"
+
+
 def test_a_reservation_behind_a_job_that_has_overrun_promises_no_time():
     engine = Engine(policy="conservative")
     running_after(engine, node(), pod("late", 8, "10s").obj())
@@ -171,4 +174,13 @@ def test_a_reservation_behind_a_job_that_has_overrun_promises_no_time():
         engine.run_until(stop)
         for each in (engine, engine.fork()):
             reasons = [waiting.reason for waiting in each.queue_state().active]
-            assert reasons == ["ConservativeBackfill has reserved nodes for it, but a job runs longer than planned"] * 2
+            assert reasons == [BEHIND_OVERRUN] * 2
+
+
+def test_why_names_a_job_that_has_overrun_in_one_sentence():
+    engine = Engine(policy="conservative")
+    running_after(engine, node(), pod("late", 4, "10s").obj())
+    running_after(engine, pod("large", 8, "30s").obj(), pod("small", 4, "60s").obj())
+    engine.run_until("1m")
+    text = " ".join(str(engine.why("small")).split())
+    assert f"which the nodes have free, but {BEHIND_OVERRUN}." in text
