@@ -83,7 +83,7 @@ class QueueBuilder:
         """Set the two annotations that ``hdrf`` reads, as in ``hierarchy("root/research/vision", "1/2/3")``.
 
         Each level of the path has one weight. As in a manifest, you may leave out ``root`` and its weight.
-        The weights may also be numbers, as in ``[1, 2, 3]``.
+        The weights may also be numbers, as in ``[1, 2, 3]``. HDRF counts a weight below 1 as 1.
         """
         if not isinstance(weights, str):
             weights = "/".join(map(str, weights))

@@ -9,7 +9,7 @@ from attrs import evolve, fields_dict
 from gangsched import Engine, compare, replay_trace
 from gangsched.host.unheeded.queue_fields import FIELDS, NEED_NO_WARNING
 from gangsched_framework.objects import QUEUE_NAME, Queue
-from gangsched_framework.policies import HIERARCHY_WEIGHTS, NodeGroupAffinity
+from gangsched_framework.policies import HIERARCHY, HIERARCHY_WEIGHTS, NodeGroupAffinity
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_queue
 
 GPU, UNIT = "nvidia.com/gpu", 10**9
@@ -102,7 +102,7 @@ def test_the_annotations_that_a_warning_offers_give_hdrf_the_hierarchy():
 
 
 @pytest.mark.parametrize("policy", ["hdrf", "drf", "proportion"])
-@pytest.mark.parametrize(("weights", "is_named"), [("3", True), ("1/3", True), ("1", False)])
+@pytest.mark.parametrize(("weights", "is_named"), [("3", True), ("1/3", True), ("1", False), ("1.0", False)])
 def test_hierarchy_weights_without_a_path_are_named(weights, is_named, policy):
     pods = [pod(f"{queue}{n}", queue).obj() for queue in "ab" for n in range(8)]
     weighted = Queue("b", annotations={HIERARCHY_WEIGHTS: weights})
@@ -110,6 +110,26 @@ def test_hierarchy_weights_without_a_path_are_named(weights, is_named, policy):
     engine.run()
     assert sum("/b" in key for key in engine.bindings) == 4
     assert [text.startswith("Queue/b:") and "without a path" in text for text in engine.warnings] == [True] * is_named
+
+
+def test_the_weight_of_a_path_that_ends_at_the_root_is_named():
+    (warning,) = warnings_of(make_queue("a").hierarchy("root", [3]).obj(), pod().obj(), policy="hdrf")
+    assert "set volcano.sh/hierarchy to root/a" in warning
+
+
+HIERARCHICAL_DRF = {"actions": "allocate", "tiers": [{"plugins": [{"name": "drf", "enableHierarchy": True}]}]}
+
+
+@pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
+@pytest.mark.parametrize(("of_a", "of_b", "bound"), [("1/0.25", "1/0.75", 4), ("1/1", "1/3", 6), ("0.5/1", "0.5/3", 6)])
+def test_hierarchy_weights_that_count_as_one_are_named(of_a, of_b, bound, scheduler):
+    queues = [make_queue(name).hierarchy(f"root/{name}", each).obj() for name, each in (("a", of_a), ("b", of_b))]
+    pods = [pod(f"{queue}{n}", queue).scheduler(scheduler).obj() for queue in "ab" for n in range(8)]
+    options = {"config": HIERARCHICAL_DRF} if scheduler == "volcano" else {"policy": "hdrf"}
+    engine = engine_with(queues, pods, **options)
+    engine.run()
+    assert sum("/b" in key for key in engine.bindings) == bound
+    assert ["a weight below 1" in text for text in engine.warnings] == [True] * (bound == 4)
 
 
 def test_equal_values_and_what_volcano_writes_itself_cause_no_warning():
@@ -299,12 +319,19 @@ def test_both_paths_of_a_replay_give_the_same_warnings():
     assert len(fast["warnings"]) == 2
 
 
+@pytest.mark.parametrize(
+    ("policy", "annotations", "words"),
+    [
+        ("hdrf", {HIERARCHY_WEIGHTS: "3"}, "without a path"),
+        ("drf", {HIERARCHY_WEIGHTS: "3"}, "without a path"),
+        ("hdrf", {HIERARCHY: "a", HIERARCHY_WEIGHTS: "0.5"}, "a weight below 1"),
+    ],
+)
 @pytest.mark.parametrize("full_engine", [False, True])
-@pytest.mark.parametrize("policy", ["hdrf", "drf"])
-def test_a_replay_names_weights_without_a_path(policy, full_engine):
-    weighted = manifest("scheduling.volcano.sh/v1beta1", "Queue", "a", {"annotations": {HIERARCHY_WEIGHTS: "3"}})
+def test_a_replay_names_hierarchy_weights_without_effect(policy, annotations, words, full_engine):
+    weighted = manifest("scheduling.volcano.sh/v1beta1", "Queue", "a", {"annotations": annotations})
     result = replay_trace(ROWS, "1x8gpu", policy=policy, queues=[weighted], full_engine=full_engine, quiet=True)
-    assert sum("without a path" in text for text in result.summary["warnings"]) == 1
+    assert sum(words in text for text in result.summary["warnings"]) == 1
 
 
 def test_a_comparison_says_which_runs_a_warning_concerns():

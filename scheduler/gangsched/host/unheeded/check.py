@@ -17,6 +17,7 @@ from gangsched.host.unheeded.queue_fields import (
     is_read,
     left_to_users_code,
     unread_fields,
+    weights_below_one,
     weights_without_path,
 )
 from gangsched.host.unheeded.statements import Statements, Topic
@@ -129,6 +130,8 @@ class Check:
             yield from describe(profile, used, self._queues, is_baseline=self._is_baseline)
             if profile.fair_order is not None:
                 yield from weights_without_path(used, reads_weight=is_read("weight", profile))
+            if is_read("annotations", profile):
+                yield from weights_below_one(used)
 
     def _ignores_priority(self, profile: Framework) -> bool:
         """Return whether a fair sort leaves priority out. A sort by arrival or duration does so by its definition."""
@@ -176,7 +179,9 @@ class Check:
             if not has_unknown_plugin and volcano.config.plugins.keys().isdisjoint(("proportion", "capacity")):
                 yield from self._unlimited_by_sessions()
         if volcano is not None and (drf := volcano.config.plugins.get("drf")) and drf.hierarchy:
-            yield from weights_without_path(self._session_queues(), reads_weight=False)
+            used = self._session_queues()
+            yield from weights_without_path(used, reads_weight=False)
+            yield from weights_below_one(used)
         yield from self._stated(VOLCANO, texts)
 
     def _session_queues(self) -> list[Queue]:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from gangsched.engine.cluster.closed_queues import closing_queue
 from gangsched_framework.framework import Framework
 from gangsched_framework.objects import Queue
-from gangsched_framework.policies import HIERARCHY, HIERARCHY_WEIGHTS, QUEUE_AMOUNTS, ROOT_QUEUE
+from gangsched_framework.policies import HIERARCHY, HIERARCHY_WEIGHTS, QUEUE_AMOUNTS, ROOT_QUEUE, is_hierarchy_weight
 from gangsched_plugins import names
 
 _FAIR_SHARING = "fair sharing"
@@ -87,12 +87,20 @@ def weights_without_path(used: Sequence[Queue], *, reads_weight: bool) -> Iterat
     setters = [
         queue
         for queue in used
-        if (weights := queue.annotations.get(HIERARCHY_WEIGHTS)) and not queue.annotations.get(HIERARCHY)
-        if not reads_weight or weights != str(queue.weight)
+        if (weights := queue.annotations.get(HIERARCHY_WEIGHTS)) and not _has_path(queue)
+        if not reads_weight or _as_number(weights) != queue.weight
     ]
     if setters:
-        fix = f"add the annotation {HIERARCHY} for HDRF" + (", or use spec.weight" if reads_weight else "")
+        fix = f"for HDRF, set {HIERARCHY} to {ROOT_QUEUE}/{setters[0].name} and give both levels a weight"
+        fix = f"use spec.weight or, {fix}" if reads_weight else fix
         yield about(setters, f"no built-in plugin reads the annotation {HIERARCHY_WEIGHTS} without a path; {fix}")
+
+
+def weights_below_one(used: Sequence[Queue]) -> Iterator[str]:
+    """Yield one warning for the ``used`` Queues that have a hierarchy weight which HDRF raises to 1."""
+    if setters := list(filter(_has_weight_below_one, used)):
+        fix = "multiply the weights of that level, so that the smallest is 1 or more"
+        yield about(setters, f"HDRF counts a weight below 1 in {HIERARCHY_WEIGHTS} as 1, as Volcano does; {fix}")
 
 
 def is_read(name: str, profile: Framework) -> bool:
@@ -160,6 +168,22 @@ def _has_hierarchy(queue: Queue) -> bool:
     levels = queue.annotations.get(HIERARCHY, "").count("/")
     weight = queue.annotations.get(HIERARCHY_WEIGHTS, "").rpartition("/")[2]
     return levels > 1 or (levels == 1 and weight not in ("1", str(queue.weight)))
+
+
+def _has_path(queue: Queue) -> bool:
+    """Return whether the hierarchy has a level below the root, whose own weight nothing reads."""
+    return "/" in queue.annotations.get(HIERARCHY, "")
+
+
+def _has_weight_below_one(queue: Queue) -> bool:
+    """Return whether a level below the root has a weight below 1."""
+    weights = queue.annotations.get(HIERARCHY_WEIGHTS, "").split("/")[1:]
+    return _has_path(queue) and any(_as_number(text) < 1 for text in weights)
+
+
+def _as_number(weight: str) -> float:
+    """Return the value of a hierarchy weight. Invalid text gives 0, which HDRF also counts as 1."""
+    return float(weight) if is_hierarchy_weight(weight) else 0
 
 
 def _unread_states(used: Sequence[Queue], queues: Mapping[str, Queue]) -> Iterator[tuple[Field, list[Queue]]]:
