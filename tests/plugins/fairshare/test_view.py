@@ -16,3 +16,29 @@ def test_under_hdrf_a_queue_is_overused_by_what_the_hierarchy_gives_it(pod_slots
     engine.run()
     found = [(each.allocated["pods"], each.deserved["pods"], each.overused) for each in engine.shares().queues[:2]]
     assert found == [(6, pod_slots * 3 / 4, is_overused), (2, pod_slots / 4, is_overused)]
+
+
+@pytest.mark.parametrize(("has_hierarchy", "deserved"), [(False, [2, 6]), (True, [4, 4])])
+def test_under_hdrf_a_capability_bounds_what_a_queue_deserves_only_without_a_hierarchy(has_hierarchy, deserved):
+    engine = Engine(policy="hdrf")
+    engine.apply(make_node("n").capacity(gpu=8, pods=110).obj())
+    engine.apply(make_queue("a").capability(gpu=2).obj(), make_queue("b").obj())
+    if has_hierarchy:
+        engine.apply(make_queue("idle").hierarchy("idle", [1]).obj())
+    engine.apply([make_pods(8, name).requests(gpu=1).in_queue(name).obj() for name in "ab"])
+    engine.run()
+    queues = engine.shares().queues[:2]
+    assert [each.allocated["nvidia.com/gpu"] for each in queues] == [4, 4]
+    assert [each.deserved["nvidia.com/gpu"] for each in queues] == deserved
+
+
+@pytest.mark.parametrize(("path", "weights"), [("org/b", [3, 1]), ("org/a/b", [2, 1, 1]), ("org", [2])])
+def test_under_hdrf_the_later_of_two_conflicting_queues_is_refused(path, weights):
+    engine = Engine(policy="hdrf")
+    engine.apply(make_node("n").capacity(cpu=8, pods=110).obj())
+    engine.apply(make_queue("b").hierarchy(path, weights).obj(), make_queue("a").hierarchy("org/a", [2, 1]).obj())
+    engine.apply([make_pods(1, name).requests(cpu=1).in_queue(name).obj() for name in "ba"])
+    engine.run()
+    assert list(engine.bindings) == ["default/a-0"]
+    assert ["queue a" in each.refusal for each in engine.shares().queues[:2]] == [False, True]
+    assert "queue a" in " ".join(str(engine.why("b-0")).split())
