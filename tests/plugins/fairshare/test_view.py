@@ -32,7 +32,9 @@ def test_under_hdrf_a_capability_bounds_what_a_queue_deserves_only_without_a_hie
     assert [each.deserved["nvidia.com/gpu"] for each in queues] == deserved
 
 
-@pytest.mark.parametrize(("path", "weights"), [("org/b", [3, 1]), ("org/a/b", [2, 1, 1]), ("org", [2])])
+@pytest.mark.parametrize(
+    ("path", "weights"), [("org/b", [3, 1]), ("org/a", [2, 1]), ("org/a/b", [2, 1, 1]), ("org", [2])]
+)
 def test_under_hdrf_the_later_of_two_conflicting_queues_is_refused(path, weights):
     engine = Engine(policy="hdrf")
     engine.apply(make_node("n").capacity(cpu=8, pods=110).obj())

@@ -114,7 +114,7 @@ def test_hierarchy_weights_without_a_path_are_named(weights, is_named, policy):
 
 def test_the_weight_of_a_path_that_ends_at_the_root_is_named():
     (warning,) = warnings_of(make_queue("a").hierarchy("root", [3]).obj(), pod().obj(), policy="hdrf")
-    assert "set volcano.sh/hierarchy to root/a" in warning
+    assert "give every Queue a volcano.sh/hierarchy, such as root/a," in warning
 
 
 HIERARCHICAL_DRF = {"actions": "allocate", "tiers": [{"plugins": [{"name": "drf", "enableHierarchy": True}]}]}
@@ -130,6 +130,14 @@ def test_hierarchy_weights_that_count_as_one_are_named(of_a, of_b, bound, schedu
     engine.run()
     assert sum("/b" in key for key in engine.bindings) == bound
     assert ["a weight below 1" in text for text in engine.warnings] == [True] * (bound == 4)
+
+
+def test_in_sessions_a_queue_without_a_path_ties_with_a_heavier_one():
+    queues = [Queue("a"), make_queue("b").hierarchy("root/b", "1/3").obj()]
+    pods = [pod(f"{queue}{n}", queue).scheduler("volcano").obj() for queue in "ab" for n in range(8)]
+    engine = engine_with(queues, pods, config=HIERARCHICAL_DRF)
+    engine.run()
+    assert sorted(engine.bindings) == [f"default/a{n}" for n in range(8)]
 
 
 def test_equal_values_and_what_volcano_writes_itself_cause_no_warning():

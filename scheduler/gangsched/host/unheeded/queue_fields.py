@@ -91,7 +91,8 @@ def weights_without_path(used: Sequence[Queue], *, reads_weight: bool) -> Iterat
         if not reads_weight or _as_number(weights) != queue.weight
     ]
     if setters:
-        fix = f"for HDRF, set {HIERARCHY} to {ROOT_QUEUE}/{setters[0].name} and give both levels a weight"
+        path = f"{ROOT_QUEUE}/{setters[0].name}"
+        fix = f"for HDRF, give every Queue a {HIERARCHY}, such as {path}, and a weight for each level"
         fix = f"use spec.weight or, {fix}" if reads_weight else fix
         yield about(setters, f"no built-in plugin reads the annotation {HIERARCHY_WEIGHTS} without a path; {fix}")
 
