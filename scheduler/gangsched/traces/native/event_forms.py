@@ -17,6 +17,8 @@ from gangsched.traces.tables.files.rows import Line
 HEADER_FIELDS = ("gangsched_trace", "name", "start", "config", "feature_gates", "recorded")
 VERBS = ("add", "update", "delete")
 EVENT_FIELDS = ("t", *VERBS)
+EXAMPLE_EVENT = '{"t": 0, "add": MANIFEST}'
+EXAMPLE_TRACE = f'An event trace has the line {{"gangsched_trace": 1}}, and then events like {EXAMPLE_EVENT}'
 
 LARGEST_YAML = 16 * 2**20
 """The most characters in a trace in YAML, which is parsed as a whole."""
