@@ -95,11 +95,24 @@ def test_text_that_the_policy_never_reads_breaks_no_program_and_no_checkpoint(tm
 @pytest.mark.parametrize("policy", ["proportion", "volcano", "kueue"])
 def test_the_error_for_text_names_the_queue_and_leaves_the_engine_usable(policy):
     engine = Engine(policy=policy)
+    engine.apply(make_node("n").capacity(memory="64Gi", pods=110).obj())
     with pytest.raises(GangschedError, match="Queue/team: capability: memory: found the text"):
         engine.apply(Queue("team", capability={"memory": "8Gi"}))
     engine.apply(make_node("n").capacity(gpu=16, pods=110).obj(), Queue("team"), gang("team", "team"))
     engine.run()
     assert engine.bindings
+
+
+@pytest.mark.parametrize("field", ["capability", "guarantee"])
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(("policy", "resource"), [("kueue", "cpu"), ("kueue", "gpu")])
+def test_text_for_a_resource_that_is_not_counted_only_gets_a_warning(policy, resource, field):
+    engine = Engine(policy=policy)
+    engine.apply(make_node("n").capacity(gpu=16, pods=110).obj(), Queue("team", **{field: {resource: "4"}}))
+    engine.apply(gang("team", "team"))
+    engine.run()
+    assert len(engine.bindings) == 16
+    assert any("which is no number" in text for text in engine.warnings)
 
 
 @pytest.mark.parametrize("weights", [[1, 2, 3], (1, 2, 3)])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from numbers import Number
 from typing import Any
@@ -10,6 +10,7 @@ from typing import Any
 from gangsched.documents.errors import closest, describe, is_near_miss, printable
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.unheeded.queue_fields import about, is_read
+from gangsched_framework.accounting.vectors import written_amounts
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.gpus import GPU
 from gangsched_framework.objects import Node, Queue
@@ -23,15 +24,24 @@ _TINY_PART = 10**6
 """A queue's memory is a slip if one node has this many times more. Bytes that are read as nano-units end up there."""
 
 
-def refuse_text(queue: Queue, core: Scheduler, *, is_for_kueue: bool) -> None:
-    """Raise GangschedError for text in an amount that is read. In a cycle, that error would disable the engine."""
+def refuse_text(queue: Queue, core: Scheduler, beside: Sequence[object], *, is_for_kueue: bool) -> None:
+    """Raise GangschedError for text in an amount that is read. In a cycle, that error would disable the engine.
+
+    Kueue reads only the resources that a node offers. ``beside`` has the other objects of the request.
+    """
     for field in QUEUE_AMOUNTS:
+        amounts = getattr(queue, field) or {}
+        if not (texts := {name: amounts[name] for name, amount in amounts.items() if isinstance(amount, str)}):
+            continue
         try:
-            require_nano_units(getattr(queue, field))
+            if core.volcano is not None or any(is_read(field, profile) for profile in core.frameworks.values()):
+                written_amounts(texts)
+            if is_for_kueue and field != "deserved":
+                for node in (*core.world.nodes.values(), *(obj for obj in beside if isinstance(obj, Node))):
+                    offered = filter(node.allocatable.get, (*REQUESTED, *node.allocatable.scalars))
+                    require_nano_units({name: texts.get(name) for name in offered})
         except GangschedError as problem:
-            is_read_by_profile = any(is_read(field, profile) for profile in core.frameworks.values())
-            if is_read_by_profile or core.volcano is not None or (is_for_kueue and field != "deserved"):
-                raise GangschedError(f"Queue/{printable(queue.name)}: {field}: {problem}") from None
+            raise GangschedError(f"Queue/{printable(queue.name)}: {field}: {problem}") from None
 
 
 class AmountCheck:

@@ -1,0 +1,49 @@
+"""Every replay keeps its warnings in its summary and its run folder, and prints each once."""
+
+import json
+
+import pytest
+
+from gangsched import replay_trace
+from gangsched_framework.errors import GangschedWarning
+from gangsched_framework.testing import make_node, make_pod, make_queue
+
+POD = make_pod("p").requests(gpu=4).in_queue("a").annotation("gangsched.dev/duration", "10m").obj()
+OBJECTS = [make_node("n").capacity(gpu=8, pods=110).obj(), make_queue("a").capability(gpu=2).obj(), POD]
+EVENTS = [{"gangsched_trace": 1}, {"t": 0, "add": OBJECTS}]
+TABLE = [{"submit": day * 86400, "duration": 600, "gpus": 1} for day in range(4)]
+
+
+class Misspelt:
+    name = "Misspelt"
+
+    def filter(self, state, pod, node):
+        return None
+
+    def PreFilter(self, state, pod):
+        return None
+
+
+@pytest.mark.parametrize(
+    ("trace", "options", "words"),
+    [
+        (EVENTS, {"policy": "drf"}, "capability"),
+        (OBJECTS, {"policy": "drf"}, "capability"),
+        (EVENTS, {"plugins": [Misspelt]}, "never called"),
+        (TABLE, {"nodes": "1x8gpu", "seed": 1, "resample": "days", "until": "30h"}, "the seed moves no job"),
+    ],
+)
+def test_the_summary_has_exactly_the_printed_warnings(trace, options, words, tmp_path):
+    lines = []
+    replay = replay_trace(trace, out=tmp_path, on_note=lines.append, **options)
+    printed = [line.partition("warning: ")[2] for line in lines if "warning: " in line]
+    assert sum(words in text for text in printed) == 1
+    assert replay.summary["warnings"] == json.loads((tmp_path / "summary.json").read_text())["warnings"] == printed
+    assert words not in str(replay)
+
+
+def test_a_quiet_replay_keeps_the_same_warnings(capsys):
+    with pytest.warns(GangschedWarning, match="never called"):
+        quiet = replay_trace(EVENTS, plugins=[Misspelt], quiet=True)
+    assert quiet.summary["warnings"] == replay_trace(EVENTS, plugins=[Misspelt], on_note=[].append).summary["warnings"]
+    assert not capsys.readouterr().err
