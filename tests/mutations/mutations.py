@@ -808,8 +808,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _engine(
         "accel/columns/columns",
         "a column outlives a change of its nodes",
-        "if known is None or known.classes is not self.table.classes:\n            self._known",
-        "if known is None:\n            self._known",
+        "if self._classes is not self.table.classes:",
+        "if self._classes is None:",
     ),
     _engine(
         "accel/plans/run",
