@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
+from textwrap import dedent
 
 import pytest
 
+from gangsched import Engine
+from gangsched.report import share_metrics
+from gangsched_framework.volcano.statement import Statement
 from tests.scheduler.cli.command import gangsched
+from tests.scheduler.why.manifests import conf, node, pod
 
 WORLD = """\
 apiVersion: v1
@@ -65,3 +70,25 @@ def test_without_the_extra_the_message_says_what_to_install(world: str, monkeypa
     result = gangsched("top", "queues", "-f", world, "-o", "metrics")
     assert result.exit_code != 0
     assert "pip install 'prometheus-client" in result.stderr
+
+
+def test_the_documented_collector_may_be_scraped_during_a_volcano_session():
+    registry, during_session = pytest.importorskip("prometheus_client").CollectorRegistry(), []
+
+    def scrape():
+        return registry.get_sample_value("volcano_queue_allocated_milli_cpu", {"queue_name": "default"})
+
+    def interrupt(frame, event, argument):
+        """Scrape before each pod is allocated, as the server's thread could."""
+        if event == "call" and frame.f_code is Statement.allocate.__code__:
+            during_session.append(scrape())
+
+    engine = Engine(config=conf("enqueue, allocate"))
+    engine.apply(node("n"), [pod(name, 1, schedulerName="volcano") for name in "ab"])
+    example = dedent(share_metrics.__doc__.partition("::\n\n")[2].partition("\n\n")[0])
+    sys.setprofile(interrupt)
+    try:
+        exec(example, {"engine": engine, "REGISTRY": registry, "SharesCollector": share_metrics.SharesCollector})
+    finally:
+        sys.setprofile(None)
+    assert (during_session, scrape(), len(engine.bindings)) == ([0, 0], 2000, 2)
