@@ -105,7 +105,7 @@ def test_the_error_for_text_names_the_queue_and_leaves_the_engine_usable(policy)
 
 @pytest.mark.parametrize("field", ["capability", "guarantee"])
 @pytest.mark.filterwarnings("error")
-@pytest.mark.parametrize(("policy", "resource"), [("kueue", "cpu"), ("kueue", "gpu")])
+@pytest.mark.parametrize(("policy", "resource"), [("kueue", "cpu"), ("kueue", "gpu"), ("proportion", "gpu")])
 def test_text_for_a_resource_that_is_not_counted_only_gets_a_warning(policy, resource, field):
     engine = Engine(policy=policy)
     engine.apply(make_node("n").capacity(gpu=16, pods=110).obj(), Queue("team", **{field: {resource: "4"}}))

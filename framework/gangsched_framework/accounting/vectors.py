@@ -40,13 +40,17 @@ def written_amounts(nano_units: Mapping[str, int]) -> dict[str, int]:
 
     Resources that Volcano does not count are dropped.
     """
-    require_nano_units(nano_units)
     amounts = {}
     for name, nano in nano_units.items():
         if name in (MEMORY, PODS):
-            amounts[name] = round_away(nano, UNIT)
+            unit = UNIT
         elif name in (CPU, EPHEMERAL_STORAGE) or (is_scalar(name) and not name.startswith("count/")):
-            amounts[name] = round_away(nano, MILLI)
+            unit = MILLI
+        else:
+            continue
+        if type(nano) is not int:
+            require_nano_units({name: nano})
+        amounts[name] = round_away(nano, unit)
     return amounts
 
 
