@@ -118,7 +118,7 @@ def test_later_completions_stay_in_the_queue():
 
 def test_a_warning_says_where_a_real_volcano_reads_the_queue():
     assert "reads it in spec.queue" in "".join(loaded(named(ALL["Volcano Job"])).warnings)
-    assert "real Volcano" not in "".join(loaded(named(job()), named(pytorch(VOLCANO))).warnings)
+    assert "real Volcano" not in "".join(loaded(named(job()), named(pytorch())).warnings)
 
 
 def dumped_gang(owner, *, is_owned=True):
