@@ -86,7 +86,7 @@ class Longest:
         ([job(gpus=4, workers=4, nodes=2)], {}, "not modelled: nodes"),
         ([job(TresPerNode="gres/gpu:4")], {}, "not modelled: TresPerNode"),
         ([job(start=5)], {"nodes": None}, "the recorded waits come from another cluster"),
-        ([job()], {"seed": 1}, "--resample weeks to keep the trace's load"),
+        ([job()], {"seed": 1}, "with replacement lengthens waits"),
         ([job(gpus=12, pods=3, minimum=2)], {}, "1 job started with its minimum number of pods"),
         ([job(gpus=8), job(submit=1, duration=5)], {"policy": "srtf"}, "the time after an eviction"),
         ([job(gpus=8)] * 2, {"policy": "conservative", "plugins": [Longest]}, "which reservation moves"),

@@ -12,10 +12,13 @@ from gangsched.manifests.kueue.topology import MODE_KEYS, SLICE_LEVEL
 from gangsched.notes import Tell, as_warning
 from gangsched_framework.objects import EntityKey, Pod
 
+HOW_TO_SHUFFLE = (
+    "shuffle the nodes with --seed 1 --resample chance (in compare, use that instead of --seeds, whose table shows the "
+    "unshuffled run)"
+)
 _WARNING = (
     "--slowdown: ties between nodes go by name, which keeps jobs without a topology constraint closer together than "
-    "a real scheduler does, so the loss may be far too low; shuffle the nodes with --seed 1 --resample chance (in "
-    "compare, use that instead of --seeds, whose table shows the unshuffled run)"
+    f"a real scheduler does, so the loss may be far too low; {HOW_TO_SHUFFLE}"
 )
 
 
