@@ -70,7 +70,8 @@ def test_the_built_in_cases_run_only_on_request():
 @pytest.mark.slow
 def test_a_benchmark_passes_on_a_slow_machine():
     program = (
-        "import sys, time, pytest, pytest_benchmark.timers; clock = time.perf_counter; time.perf_counter = lambda: clock() * 1000; "
+        "import sys, time, types, pytest; from gangsched.bench import phases; "
+        "phases.time = types.SimpleNamespace(**vars(time) | {'perf_counter': lambda: time.perf_counter() * 1000}); "
         "sys.exit(pytest.main(['benchmarks/test_sorts.py::test_sort[fifo]', '--benchmark-disable']))"
     )
     done = subprocess.run([sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=False)
