@@ -180,16 +180,17 @@ def test_the_commands_of_the_readme_show_it() -> None:
     once = gangsched("run", "-f", str(EXAMPLES / "walkthrough"), "--trace", "--once")
     assert once.exit_code == 1
     for line in (
-        "    compositepodgroup/default/sub1: remaining 1, scheduled 0, minimum 1 → Wait",
-        "        pod default/pg1-pod-0 -> node-1",
-        f"        pod default/pg3-pod-0 refused: {NO_CPU}",
-        "    compositepodgroup/default/sub2: revert minCount (2) cannot be satisfied: 1 scheduled, 0 remaining, "
-        "taking back pg2-pod-0, pg2-pod-1",
-        f"    podgroup/default/pg2: S→F Unschedulable: {SUB2}",
+        "    sub1: Success, 1 scheduled, minimum 1",
+        "        pg1-pod-0 -> node-1, pg1-pod-1 -> node-2",
+        f"        pg3-pod-0 refused: {NO_CPU}",
+        "        PlacementFeasible stops pg3 here",
+        "      sub2: revert, taking back pg2-pod-0, pg2-pod-1",
+        "      pg2   Success         Unschedulable   rolled back (S→F); 2 pods Unschedulable",
         "  requeue: active queue, without backoff, with pg2-pod-0, pg2-pod-1, pg3-pod-0, pg3-pod-1",
     ):
         assert line in once.stdout.splitlines()
     twice = gangsched("run", "-f", str(EXAMPLES / "walkthrough"), "--trace")
+    assert "      pg1   Success         Unschedulable   loses no pod" in twice.stdout.splitlines()
     assert "  requeue: backoff until 2s, with pg2-pod-0, pg2-pod-1, pg3-pod-0, pg3-pod-1" in twice.stdout.splitlines()
     document = gangsched_json("run", "-f", str(EXAMPLES / "walkthrough"), code=1)
     assert document["bindings"] == {"default/pg1-pod-0": "node-1", "default/pg1-pod-1": "node-2"}

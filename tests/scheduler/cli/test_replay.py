@@ -105,7 +105,7 @@ def test_the_trace_can_be_followed(tmp_path: Path) -> None:
     text = gangsched("replay", small(tmp_path), "--trace").stdout
     assert text.startswith(
         "cycle 1 at 1s: podgroup/default/g, attempt 1\n"
-        "  podgroup/default/g: remaining 2, scheduled 0, minimum 2 → Wait\n"
+        "  result: 2 pods bound to n1\n  g: Success, 2 scheduled, minimum 2\n"
     )
 
 

@@ -1,15 +1,21 @@
-"""What the lines of a trace say that its steps alone do not: whose pods a revert takes back."""
+"""The printed trace: whose pods a revert takes back, what is folded, and what a pipe can encode."""
 
 from __future__ import annotations
 
+import io
+from contextlib import redirect_stdout
+
+import pytest
+
+from gangsched import Engine
 from gangsched.engine.model.trace_text import step_lines
 from gangsched_framework.objects import ClusterObject
-from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pods
+from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pod, pods
 
 
 def reverts(cluster: Cluster) -> list[str]:
     """``GROUP: names`` of every revert."""
-    lines = [line.strip() for line in step_lines(cluster.cycle().trace) if ": revert " in line]
+    lines = [line.strip() for line in step_lines(cluster.cycle().trace) if ": revert" in line]
     return [f"{line.split(':')[0].rpartition('/')[2]}: {line.rpartition('taking back ')[2]}" for line in lines]
 
 
@@ -25,3 +31,73 @@ def test_it_does_not_name_what_an_earlier_placement_held() -> None:
     tree: list[ClusterObject] = [inner("root", 2, topology="rack"), leaf("a", 1, "root"), leaf("b", 2, "root")]
     cluster = Cluster(nodes, tree, pods("a", 1), pods("b", 2))
     assert reverts(cluster) == ["b: b-0", "root: a-0"]
+
+
+def printed(*objects, **options) -> str:
+    engine = Engine(tracing=True, **options)
+    engine.apply(*objects)
+    return str(engine.step())
+
+
+def racks(*sizes):
+    return [node(f"n{at}", cpu=size, rack=f"r{at:02}") for at, size in enumerate(sizes)]
+
+
+def test_it_names_the_pods_of_a_childs_chosen_rack() -> None:
+    tree = [inner("root", 2), leaf("a", 2, "root", topology="rack"), leaf("b", 1, "root")]
+    assert reverts(Cluster(racks(2, 1), tree, pods("a", 2), pods("b", 1, cpu=9))) == ["a: a-0", "root: a-0, a-1"]
+
+
+def test_equal_racks_share_a_block_and_each_message_stands_once() -> None:
+    text = printed(racks(*[7] * 30), leaf("g", 9, topology="rack"), pods("g", 9))
+    assert "7 scheduled, 1 remaining, minimum 9, in r00; likewise in r01, r02, r03 and 26 more" in text
+    assert text.count("Insufficient cpu") == text.count("placements are available") == 1
+    assert len(text.splitlines()) == 11
+    assert max(map(len, text.splitlines())) <= 120
+
+
+def test_of_many_unlike_racks_the_furthest_is_shown() -> None:
+    text = printed(racks(*range(1, 31)), leaf("g", 40, topology="rack"), pods("g", 40))
+    assert "g: Unschedulable, 30 scheduled, 9 remaining, minimum 40, in r29" in text
+    assert "g: Unschedulable in r03, r04, r05 and 23 more" in text
+    assert text.count("Insufficient cpu") == 1
+
+
+def test_the_chosen_rack_stands_for_those_like_it() -> None:
+    text = printed(racks(*range(30, 1, -1)), leaf("g", 2, topology="rack"), pods("g", 2))
+    assert "result: 2 pods bound to n28" in text
+    assert "g-0 -> n28, g-1 -> n28" in text
+    assert len(text.splitlines()) == 10
+
+
+def test_only_a_group_that_no_rack_has_reached_is_not_evaluated() -> None:
+    tree = [inner("root", 3, topology="rack"), *(leaf(name, 1, "root") for name in "abc")]
+    text = printed(racks(1, 2), tree, *(pods(name, 1, cpu=2) for name in "abc"))
+    words = " ".join(text.split())
+    assert "b - Unschedulable tried in another placement" in words
+    assert "c - Unschedulable not evaluated" in words
+
+
+def test_a_dry_run_of_preemption_is_marked_and_repeats_no_message() -> None:
+    text = printed(racks(1), pod("low", on="n0"), leaf("g", 2, priority=9), pods("g", 2, priority=9))
+    assert "  dry run of preemption:\n    g: Unschedulable, 1 scheduled, minimum 2\n" in text
+    assert text.count("placements are available") == 1
+
+
+def test_a_lone_pods_refusal_and_its_notes_on_many_nodes_are_folded() -> None:
+    others = [pod(f"low-{at}", on=f"n{at}") for at in range(20)]
+    text = printed(racks(*[1] * 20), others, pod("p", priority=9))
+    assert "result: 1 pod nominated to n0; evicts default/low-0" in text
+    assert "and 34 more such lines" in text
+    assert "message of" not in text
+
+
+@pytest.mark.parametrize(("encoding", "mark"), [("utf-8", "S→F"), ("cp1252", "S->F"), ("ascii", "S->F")])
+def test_every_printed_form_fits_the_encoding_of_stdout(encoding, mark) -> None:
+    engine = Engine(tracing=True)
+    tree = [inner("root", 2), leaf("a", 1, "root", topology="rack"), leaf("b", 1, "root")]
+    engine.apply(racks(2, 2), tree, pods("a", 1), pods("b", 1, cpu=9), pod("runs", on="n0"))
+    forms = engine.step(), engine.explain("a-0"), engine.queue_state(), engine.shares(), engine.whatif(drain=["n0"])
+    with redirect_stdout(io.TextIOWrapper(io.BytesIO(), encoding)) as pipe:
+        print(*forms, flush=True)
+    assert f"rolled back ({mark}): default/a" in pipe.buffer.getvalue().decode(encoding)
