@@ -28,6 +28,7 @@ def among_the_examples(tmp_path, monkeypatch):
     [
         ("guides/cluster.md#explain-a-stuck-job", [0]),
         ("guides/cluster.md#find-out-what-happened-to-a-job", [0, 0]),
+        ("reference/why.md#a-job-that-would-fit", [0]),
         ("guides/cluster.md#try-a-change", [0]),
     ],
 )

@@ -7,12 +7,12 @@ from functools import lru_cache
 
 from gangsched_framework.accounting.vectors import Vector, plus
 from gangsched_framework.volcano import PERMIT, JobInfo, QueueInfo, Refusal, Session, TaskInfo, Vote
-from gangsched_plugins.fairshare.amounts import NO_AMOUNTS
+from gangsched_plugins.fairshare.amounts import NO_AMOUNTS, Amounts
 from gangsched_plugins.fairshare.deserved import Claim
 from gangsched_plugins.fairshare.deserved_columns import DeservedTable
 from gangsched_plugins.fairshare.entitlement import is_overused, share_of_deserved
 from gangsched_plugins.fairshare.victims import Candidate, proportion_victims
-from gangsched_plugins.volcano.base import InTreePlugin, amounts_of
+from gangsched_plugins.volcano.base import InTreePlugin, amounts_of, vector_of
 from gangsched_plugins.volcano.limits import (
     Ceiling,
     QueueAttributes,
@@ -58,6 +58,12 @@ class Proportion(InTreePlugin):
         deserved = amounts_of(self._session.resources, self._deserved(queue).allowed)
         sums = queue.allocated, queue.request, self._inqueue.get(queue, queue.inqueue), queue.elastic
         return QueueAttributes(self._entitlements[queue.name], deserved, *sums, self._share(queue))
+
+    def holds_back(self, queue: str, request: Amounts) -> bool:
+        """Whether the queue's limits refuse this further request, as the last session has left them."""
+        if (info := self._session.queues.get(queue)) is None or not_open(info):
+            return True
+        return bool(self._deserved(info).refusal(info.allocated, vector_of(self._session.resources, request)))
 
     def _rebuild(self, session: Session) -> None:
         self._queues, self._total = session.queues, session.total

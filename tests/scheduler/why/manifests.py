@@ -106,6 +106,11 @@ def with_change(manifests, config, change):
         by_name.pop(entry.get("workload") or f"{entry['kind']}/{entry['name']}", None)
     config = deepcopy(config)
     for entry in change["config"]:
+        if "actions" not in config:
+            config["profiles"][0]["pluginConfig"] = [dict(name=k, args=v) for k, v in entry["setArguments"].items()]
+            continue
+        present = {each["name"] for tier in config["tiers"] for each in tier["plugins"]}
+        config["tiers"][-1]["plugins"] += [{"name": name} for name in entry["setOptions"] if name not in present]
         actions = entry.get("actions") or [*config["actions"].split(", "), *entry["addActions"]]
         config["actions"] = ", ".join(each for each in actions if each not in entry["removeActions"])
         for tier in config["tiers"]:

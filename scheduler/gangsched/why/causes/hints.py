@@ -11,6 +11,7 @@ from gangsched.manifests.workloads.exclusive import is_exclusive
 from gangsched.why.state.cluster import Cluster
 from gangsched.why.state.jobs import name_of_key
 from gangsched.why.state.nodes import terms_text
+from gangsched.why.state.one_per_node import selects
 from gangsched.why.state.reasons import OTHERS_ANTI_AFFINITY, RULES
 from gangsched.why.wording import listed
 from gangsched_framework.claims.of_pod import volume_claims
@@ -38,12 +39,6 @@ def rule_hints(cluster: Cluster, pod: Pod, reasons: Collection[str]) -> Iterator
         yield f"The anti-affinity that excludes it is that of {listed(keys)}." if keys else ""
     if "volume" in rules:
         yield from _of_claims(cluster, pod)
-
-
-def selects(owner: Pod, term: PodAffinityTerm, pod: Pod) -> bool:
-    """Whether ``owner``'s affinity term selects ``pod``. A namespaceSelector is taken to match every namespace."""
-    near = term.namespace_selector is not None or pod.namespace in (term.namespaces or (owner.namespace,))
-    return near and term.label_selector is not None and term.label_selector.matches(pod.labels)
 
 
 def exclusive_hints(cluster: Cluster, pod: Pod, reasons: Collection[str]) -> Iterator[str]:

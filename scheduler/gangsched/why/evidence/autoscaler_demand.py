@@ -67,7 +67,7 @@ class Demand:
     @cached_property
     def left(self) -> list[Pod]:
         """The needed pods that have no room on the nodes that exist."""
-        return self.given.nodes.pack(shapes_of(self.needed), rules=True)
+        return self.given.nodes.pack(shapes_of(self.needed), rules=True, apart=False)
 
     @cached_property
     def is_partly_hidden(self) -> bool:
@@ -78,7 +78,7 @@ class Demand:
     @property
     def seems_to_fit(self) -> bool:
         """Whether the visible pods have room when they are placed one by one."""
-        return not self.given.nodes.pack(shapes_of(self.visible), rules=True)
+        return not self.given.nodes.pack(shapes_of(self.visible), rules=True, apart=False)
 
     @cached_property
     def usable(self) -> list[tuple[Node, int]]:

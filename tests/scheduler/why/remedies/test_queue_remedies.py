@@ -188,7 +188,7 @@ def test_the_deserved_of_the_holder_first_falls_by_as_much():
     ("of_parent", "guarantee", "lines"),
     [
         ({GPU: 8}, 0, [edits("a", deserved={GPU: "4"})]),
-        ({GPU: 8, "cpu": 1}, 0, [edits("a", deserved={GPU: "4", "cpu": "1"})]),
+        ({GPU: 8, "cpu": 1}, 0, [edits("a", deserved={GPU: "4"})]),
         ({GPU: 7}, 0, [edits("b", deserved={GPU: "0"}), edits("a", deserved={GPU: "4"})]),
         ({GPU: 7}, 3, [edits("b", deserved={GPU: "3"}), edits("a", deserved={GPU: "4"})]),
         ({GPU: 6}, 3, []),
@@ -206,6 +206,34 @@ def test_no_deserved_rises_above_its_capability(most, offered):
         any("deserved of queue a" in text and "capability" not in text for text in texts(*manifests, config=capacity()))
         == offered
     )
+
+
+@pytest.mark.parametrize("own", [{}, {"deserved": {GPU: 2}}])
+def test_only_the_gpus_are_blamed_and_raised(own):
+    engine = loaded(
+        node("n"), queue("a", **own), queue("b"), held_by("b"), in_a(4, 2), config=capacity("allocate, reclaim")
+    )
+    answer = engine.why("j")
+    assert f"queue a would need 0 + 4 {GPU}, above its deserved limit" in answer.preemption
+    [raised] = (each for each in answer.remedies if each.kind == "raise-queue-deserved")
+    raised.apply(engine)
+    engine.run()
+    assert list(engine.cluster.queues["a"].deserved) == [GPU]
+    assert "default/j-worker-0" in engine.bindings
+
+
+def test_a_quota_of_another_resource_is_called_new():
+    manifests = node("n"), queue("a", deserved={GPU: 2}), queue("b"), held_by("b", 0, 32), in_a(0, 2)
+    assert "to 2 CPUs (a new quota, which" in offer("raise-queue-deserved", *manifests, config=capacity())[0]
+
+
+def test_a_parent_that_a_sibling_has_filled_is_not_blamed_on_a_plugin():
+    config = capacity("allocate, reclaim", hierarchy=True)
+    config["tiers"][0]["plugins"][1]["enableReclaimable"] = True
+    parent = queue("p", parent="root", capability={GPU: 4}, deserved={GPU: 4})
+    children = (queue(name, parent="p", deserved={GPU: 2}) for name in "ab")
+    answer = loaded(node("n"), parent, *children, held_by("b", 4), in_a(2, 0), config=config).why("j")
+    assert answer.preemption.endswith("No reclaim: the nodes have room, and it evicts nothing to make room in queue p.")
 
 
 def test_reclaim_is_allowed_only_in_a_queue_that_holds_resources():
@@ -242,6 +270,14 @@ def test_a_queue_gets_the_node_group_with_the_most_room_that_it_does_not_avoid(a
         f"add {groups[-1]} to the {field.partition('During')[0]} node groups of queue a",
         patches("queue.scheduling.volcano.sh/a", [add(f"/spec/affinity/nodeGroupAffinity/{field}/-", groups[-1])]),
     ]
+
+
+def test_a_first_node_group_is_said_to_cost_the_nodes_without_one():
+    config = conf(second="predicates nodegroup")
+    config["tiers"][1]["plugins"][1]["arguments"] = {"strict": False}
+    nodes = node("plain", 1), node("n", 8, {"volcano.sh/nodegroup-name": "large"})
+    text = offer("allow-node-group", *nodes, queue("a"), in_a(), config=config)[0]
+    assert text.endswith("(its jobs can then use no node outside a node group)")
 
 
 def test_a_queue_without_an_affinity_gets_one_unless_it_inherits_its_parents():
