@@ -104,8 +104,11 @@ def with_change(manifests, config, change):
             _patch(by_name[f"{entry['kind']}/{entry['name']}"], operation)
     for entry in change["delete"]:
         by_name.pop(entry.get("workload") or f"{entry['kind']}/{entry['name']}", None)
-    config = deepcopy(config)
-    for entry in change["config"]:
+    return list(by_name.values()), _edited(deepcopy(config), change["config"])
+
+
+def _edited(config, entries):
+    for entry in entries:
         if "actions" not in config:
             config["profiles"][0]["pluginConfig"] = [dict(name=k, args=v) for k, v in entry["setArguments"].items()]
             continue
@@ -116,7 +119,7 @@ def with_change(manifests, config, change):
         for tier in config["tiers"]:
             kept = (each for each in tier["plugins"] if each["name"] not in entry["removePlugins"])
             tier["plugins"] = [each | entry["setOptions"].get(each["name"], {}) for each in kept]
-    return list(by_name.values()), config
+    return config
 
 
 def _patch(target, operation):

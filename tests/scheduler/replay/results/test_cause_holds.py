@@ -100,11 +100,42 @@ def misplaced(group_spec=None, **of_first_pod):
     [
         ({}, {}, "fragmentation"),
         (RACK, {}, "topology"),
-        ({}, dict(retry="backoff"), "order"),
+        ({}, dict(retry="backoff"), "fragmentation"),
     ],
 )
 def test_pods_that_take_each_others_nodes(causes, group_spec, options, cause):
     assert causes(*misplaced(group_spec), **options) == {cause: END}
+
+
+def test_unrelated_changes_do_not_bring_the_timer_back(causes):
+    others = (add(time, node(f"tiny-{time}", "0")) for time in range(3, END, 3))
+    assert causes(*misplaced(), *others, retry="backoff") == {"fragmentation": END}
+
+
+def test_unlike_pods_that_start_at_their_next_attempt_have_waited_for_the_timer(causes):
+    """The backoff of 16 pods grows to 40 s, which is beyond podMaxBackoffSeconds."""
+    found = causes(node("n", "17"), pod("old", duration="38s"), *gang(16, 2, *[1] * 15), retry="backoff")
+    assert found.keys() == {"capacity", "order"}
+    assert found["order"] > 20
+
+
+@pytest.mark.parametrize("policy", ["easy", "proportion"])
+def test_a_lone_job_is_held_by_no_reservation_or_share(causes, policy):
+    """Packing puts the first pod on the only node that the second one may use."""
+    own, first, second = gang(2, 2, 3)
+    nodes = in_rack("a", "a", "3"), in_rack("b", "b", "4")
+    found = causes(*nodes, own, first, changed(second, nodeSelector={"rack": "a"}), policy=policy)
+    assert found == {"fragmentation": END}
+
+
+@pytest.mark.parametrize("plugin", ["proportion", "capacity"])
+def test_a_job_blocks_itself_once_its_queue_has_room(causes, plugin):
+    """For 30 s, a pod on a third node holds too much of the queue's capability."""
+    large, small, own, *pods = misplaced()
+    old = in_queue(pod("old", duration="30s", nodeName="third"))
+    objects = large, small, node("third", "1"), queue("q", capability={"cpu": 6}), old, in_queue(own), *pods
+    found = causes(*objects, policy="volcano", config=conf(second=f"predicates nodeorder {plugin}"))
+    assert found == {"queue": 30, "fragmentation": 70}
 
 
 def test_a_tree_whose_groups_take_each_others_nodes_has_all_that_it_needs(causes):
@@ -122,8 +153,8 @@ FILTERED = {"order": 1, "other": 99}
 @pytest.mark.parametrize(
     "of_pod, plugins, expected",
     [
-        ({}, "predicates nodeorder proportion", {"order": 1.75, "queue": 98.25}),
-        ({}, "predicates nodeorder", {"order": END}),
+        ({}, "predicates nodeorder proportion", {"order": 1.75, "fragmentation": 98.25}),
+        ({}, "predicates nodeorder", {"order": 1.75, "fragmentation": 98.25}),
         (dict(affinity=APART), "predicates nodeorder", FILTERED),
         (dict(topologySpreadConstraints=SPREAD), "predicates nodeorder", FILTERED),
         (dict(ports=PORT), "predicates nodeorder", FILTERED),

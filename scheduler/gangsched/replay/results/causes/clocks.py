@@ -20,6 +20,8 @@ from gangsched.replay.results.causes.model import Cause, Hold, Shape, Wait
 from gangsched.replay.results.causes.result import Timeline
 from gangsched_framework.columns import Mask
 
+_IF_RETRIED = len(Cause)
+"""Added to the code of a cause that counts only if its period outlasts ``Hold.backoff``."""
 _SHORT_GAP = 2000
 """Judging this many instants in which a shape does not wait costs about as much as starting anew after them."""
 
@@ -51,6 +53,9 @@ class Clocks:
         self.shape, self.first = np.divmod(cuts[periods], self._width)
         self.end = cuts[periods + 1] % self._width
         self.length = space.times[self.end] - space.times[self.first]
+        if len(unsure := np.flatnonzero(self.cause >= _IF_RETRIED)):
+            backoffs = np.array([hold.backoff for _, hold in numbers])[self.shape[unsure]]
+            self.cause[unsure] = np.where(self.length[unsure] > backoffs, self.cause[unsure] - _IF_RETRIED, Cause.ORDER)
 
     def _changes_of_cause(
         self, clocks: Sequence[tuple[Shape, Hold]], starts: Indexes, ends: Indexes
@@ -59,7 +64,10 @@ class Clocks:
 
         @cache
         def timeline(hold: Hold) -> tuple[Indexes, Codes]:
-            return self._space.instants(hold.times), np.array(hold.causes, np.int8)
+            codes = np.array(hold.causes, np.int8)
+            if hold.backoff:
+                codes[(codes == Cause.FRAGMENTATION) | (codes == Cause.TOPOLOGY)] += _IF_RETRIED
+            return self._space.instants(hold.times), codes
 
         places, causes = [], []
         for start, end in _stretches(starts, ends):
