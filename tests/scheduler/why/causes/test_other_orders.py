@@ -147,6 +147,14 @@ def test_asking_changes_no_later_decision(scheduler):
     assert bindings(asks=True) == bindings(asks=False) != {}
 
 
+def test_the_order_is_not_blamed_for_a_job_ahead_in_the_session():
+    """The gang f holds node a while it waits for the terminating pod to leave node b."""
+    leaving = pod("old", meta={"deletionTimestamp": "2030-01-01T00:00:00Z"}, nodeName="b", schedulerName="volcano")
+    jobs = *gang(8, 8, name="f", schedulerName="volcano"), *gang(1, 2, schedulerName="volcano")
+    found = after_run(*TWO_NODES, leaving, *jobs, config=conf(second="predicates nodeorder")).why()[1]
+    assert found.summary.endswith("or for jobs ahead of it.")
+
+
 def test_preemption_is_not_said_to_free_too_little():
     low = (pod(f"low-{name}", nodeName=name) for name in "ab")
     assert answer(*TWO_NODES, *low, *gang(1, 1, 8, priority=9)).preemption == (
