@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from gangsched import replay_trace
@@ -32,6 +34,17 @@ def played(trace, nodes="1x8gpu", policy="proportion", **options):
 def test_two_gangs_above_their_shares_are_named_and_drf_starts_them(full_engine):
     assert played(RIVALS, full_engine=full_engine) == ("a and 1 other job", 0)
     assert played(RIVALS, policy="drf", full_engine=full_engine) == (None, 2)
+
+
+@on_both_paths
+@pytest.mark.parametrize("capability, started", [({}, 3), ({GPU: 6 * 10**9}, 2)])
+def test_the_advice_ends_the_deadlock_and_keeps_a_capability(capability, started, full_engine):
+    jobs, notes = [*RIVALS, gang("large", "vision", 7, 1)], []
+    options = {"queues": [Queue("vision", capability=capability), Queue("speech")], "full_engine": full_engine}
+    replay_trace(jobs, "1x8gpu", policy="proportion", on_note=notes.append, **options)
+    (text,) = (note for note in notes if "deadlock" in note)
+    policy, plugins = re.search(r"--policy (\w+)", text)[1], re.findall(r"--plugin (\w+)", text)
+    assert played(jobs, policy=policy, plugins=plugins, **options) == (None, started)
 
 
 def test_a_job_whose_name_is_a_number_is_called_a_job():
