@@ -114,7 +114,7 @@ def test_a_command_without_retry_takes_the_advised_setting(verb):
 def test_bench_advises_only_what_it_takes():
     command = (*BENCH, "--plugin", "Reclaim")
     assert gangsched_json(*command, *advised(r"--\w+ \w+", *command))[0]["pods"] == 4
-    assert "use the pytest fixture" in said(*BENCH, "--plugin", "EasyBackfill")
+    assert "in place of bench, the pytest fixture" in said(*BENCH, "--plugin", "EasyBackfill")
 
 
 def test_the_advised_file_lists_a_lone_pod():
