@@ -140,16 +140,16 @@ def test_sweep_advises_its_own_way_to_shuffle_the_nodes():
     assert not [text for text in result["warnings"] if "ties" in text]
 
 
-@pytest.mark.parametrize(("policies", "ending"), [(["drf", "proportion"], ["drf"]), (["drf"], [])])
-def test_a_sweeps_warning_names_its_runs_with_and_without_the_cache(policies, ending):
+def test_a_sweeps_warning_is_early_and_names_its_runs_with_and_without_the_cache():
     write("jobs.csv", "submit,duration,gpus,queue", "0,1h,4,a", "0,1h,4,b")
     options = {"queues": [make_queue("a").capability(gpu=4).obj()], "cache": "cache", "processes": 1}
     for _ in range(2):
         notes = []
-        result = sweep("jobs.csv", nodes=["1x8gpu", "2x8gpu"], policies=policies, on_note=notes.append, **options)
-        (warning,) = (text for text in result.warnings if "capability" in text)
-        assert re.findall(r"\(under (.*)\)$", warning) == ending
-        assert [note for note in notes if "capability" in note] == [f"warning: {warning}"]
+        result = sweep("jobs.csv", "1x8gpu", policies=["drf", "proportion", "hdrf"], on_note=notes.append, **options)
+        (warning,) = result.warnings
+        first, *progress = (note for note in notes if note.startswith(("warning", "[")))
+        assert (first, len(progress)) == (f"warning: {warning} (first under drf)", 3 - result.reused)
+        assert f"under drf, hdrf: {warning}" in result.not_judged
 
 
 @pytest.mark.parametrize("policy", ["proportion", "volcano"])

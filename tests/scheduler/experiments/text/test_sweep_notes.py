@@ -162,7 +162,8 @@ def test_a_repeated_sweep_counts_its_cached_runs_and_repeats_their_warnings(swep
     for nodes, cached, ended in (("1x8gpu", 0, 1), ("1..2x8gpu", 1, 1), ("1..2x8gpu", 2, 0)):
         result, notes = swept(late, nodes, cache="cache")
         assert notes[0] == f"runs: {cached + ended}, of which {cached} are already in cache"
-        assert (len(starting(notes, "[")), starting(notes, "warning")) == (ended, [f"warning: {warning}"])
+        run = " (first under 1x8gpu)" if cached else ""
+        assert (len(starting(notes, "[")), starting(notes, "warning")) == (ended, [f"warning: {warning}{run}"])
         assert result.warnings == [warning]
 
 
