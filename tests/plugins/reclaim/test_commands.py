@@ -25,7 +25,7 @@ def test_run_says_for_which_queue_it_reclaimed():
 def test_a_configuration_without_shares_is_refused_when_it_loads():
     result = gangsched("config", "view", "--policy", "fairshare", "--plugin", "Reclaim")
     assert (result.exit_code, result.stdout) == (2, "")
-    assert "use --policy proportion" in result.stderr
+    assert "enable Proportion, Capacity" in result.stderr
 
 
 def test_schedule_refuses_the_plugin_before_it_reads_a_kubeconfig(tmp_path):

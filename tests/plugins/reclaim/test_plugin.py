@@ -36,7 +36,7 @@ def nominated(engine):
     ],
 )
 def test_a_sort_without_shares_is_refused_with_the_fix(options, found):
-    with pytest.raises(GangschedError, match=f"under the queueSort {found}; use --policy proportion"):
+    with pytest.raises(GangschedError, match=f"under the queueSort {found}; enable Proportion, Capacity"):
         Engine(plugins=["Reclaim"], **options)
 
 
