@@ -31,6 +31,7 @@ class Misspelt:
         (OBJECTS, {"policy": "drf"}, "capability"),
         (EVENTS, {"plugins": [Misspelt]}, "never called"),
         (TABLE, {"nodes": "1x8gpu", "seed": 1, "resample": "days", "until": "30h"}, "the seed moves no job"),
+        (TABLE[2:], {"nodes": "1x8gpu"}, "the first job arrives after 2d"),
     ],
 )
 def test_the_summary_has_exactly_the_printed_warnings(trace, options, words, tmp_path):
