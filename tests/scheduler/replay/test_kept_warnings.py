@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import replay_trace, to_manifest
 from gangsched_framework.errors import GangschedWarning
 from gangsched_framework.testing import make_node, make_pod, make_queue
 
@@ -48,3 +48,16 @@ def test_a_quiet_replay_keeps_the_same_warnings(capsys):
         quiet = replay_trace(EVENTS, plugins=[Misspelt], quiet=True)
     assert quiet.summary["warnings"] == replay_trace(EVENTS, plugins=[Misspelt], on_note=[].append).summary["warnings"]
     assert not capsys.readouterr().err
+
+
+def test_a_run_folders_summary_is_the_same_wherever_the_inputs_are(tmp_path):
+    pod = make_pod("p").annotation("yunikorn.apache.org/queue", "a").obj()
+    events = [EVENTS[0], {"t": 0, "add": to_manifest(pod)}, {"t": 1, "typo": 1}]
+    texts = []
+    for home in (tmp_path / "ann", tmp_path / "bob"):
+        home.mkdir()
+        (home / "trace.jsonl").write_text("\n".join(map(json.dumps, events)))
+        replay_trace(home / "trace.jsonl", "1x8gpu", out=home / "run", lenient=True, quiet=True)
+        texts.append((home / "run" / "summary.json").read_text())
+    assert texts[0] == texts[1]
+    assert [text.split()[0] for text in json.loads(texts[0])["warnings"]] == ["trace.jsonl:3:", "trace.jsonl:2:"]
