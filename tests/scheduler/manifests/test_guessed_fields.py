@@ -100,5 +100,5 @@ def test_a_namespaces_queue_counts_only_if_the_job_names_it():
     cluster = [SMALL_QUEUE, manifest("v1", "Namespace", "default", {QUEUE_NAME: "team"})]
     engine = run(cluster, pod(schedulerName="volcano"))
     assert engine.bindings
-    assert sum("puts no job in the queue team" in text for text in engine.warnings) == 1
+    assert sum("in the queue team only if the job itself names it" in text for text in engine.warnings) == 1
     assert not run(cluster, pod({QUEUE_NAME: "team"}, schedulerName="volcano")).bindings

@@ -32,7 +32,7 @@ def warn_if_lost(context: Context, lifecycle: Lifecycle, name: str, node: Node |
             return
         problem = "it is deleted, but its pods keep running, whereas a cluster would delete them"
     elif is_open_but_not_ready(node):
-        problem = "it is not Ready, but stays schedulable, whereas a cluster would taint it"
+        problem = "it is not Ready, but that alone keeps no pod off it, whereas a cluster would taint it"
     else:
         return
     named = [subject for subject in context._warned if subject.startswith(_SUBJECT)]
