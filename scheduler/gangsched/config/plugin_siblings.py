@@ -39,6 +39,11 @@ def content_of(folder: Path, name: str) -> set[tuple[Path, bytes]]:
     return content
 
 
+def is_same_in(home: Path, folder: Path, name: str) -> bool:
+    """Return whether ``home`` has the folder's module of this name, or an equal copy."""
+    return home == folder or (bool(own := content_of(folder, name)) and own <= content_of(home, name))
+
+
 def spec_of(name: str) -> ModuleSpec | None:
     """Return what a plain import of the name finds."""
     with suppress(ValueError):  # a module that was made in memory

@@ -173,6 +173,34 @@ def test_each_run_has_fresh_globals_and_leaves_those_of_engines_alone(processes)
     assert sys.modules["wanted"].STARTS == [1, 1]
 
 
+@pytest.mark.parametrize(
+    ("top", "inside", "module", "second"),
+    [
+        ("import os; os.mkdir('once')", "", "pick", "b"),
+        ("import kit.once", "", "kit.once", "b"),
+        ("", "import kit.once", "kit.once", "b"),
+        ("import kit.once", "", "kit.once", "copy"),
+    ],
+)
+def test_code_that_can_run_only_once_keeps_its_module(top, inside, module, second):
+    plugins = version("b", f"NODE = 'b'; {top}", inside)
+    Path("b/kit/once.py").write_text("import os; os.mkdir('once')")
+    shutil.copytree("b", "copy")
+    policies = {"first": {"plugins": plugins}, "second": {"plugins": [f"{second}/pick.py:Pick"]}}
+    for _ in range(2):
+        notes = []
+        compare("jobs.csv", "2x8gpu", policies=policies, on_note=notes.append)
+        assert any(f'"{module}" failed to run a second time (FileExistsError' in note for note in notes)
+        assert picked(Engine(plugins=plugins)) == "b"
+
+
+def test_a_file_that_fails_does_not_get_the_module_of_another_version():
+    top = "import os; os.mkdir('once')"
+    Engine(plugins=version("b", top))
+    with pytest.raises(ConfigurationError, match="FileExistsError"):
+        Engine(plugins=version("c", top))
+
+
 def test_two_files_share_a_module_in_a_sweep():
     plugins = [*version("b", "import wanted; wanted.SIGN = -1; NODE = ''"), "b/order.py:Order"]
     for _ in range(2):
