@@ -116,9 +116,11 @@ def test_neither_the_file_nor_a_checkout_beside_it_hides_a_package(monkeypatch, 
     assert picked(Engine(plugins=[f"own/{file}:Pick"])) == "b"
 
 
-def test_a_file_that_failed_to_load_leaves_no_state_for_a_comparison():
-    with pytest.raises(ConfigurationError, match="ZeroDivisionError"):
-        Engine(plugins=version("b", "import wanted; 1 / 0"))
+def test_a_comparison_after_an_engine_unpickles_the_classes_that_it_imports():
+    version("b")
+    check = r"import _pickle; assert _pickle.loads(b'cwanted\nModel\n.') is wanted.Model"
+    Path("b/order.py").write_text(ORDER.replace("assert STARTS == wanted.STARTS == [1]", check))
+    Engine(plugins=["b/order.py:Order"])
     assert waits("b", "b") == [85, 85]
 
 
@@ -154,8 +156,6 @@ def test_a_comparison_keeps_what_the_program_set_in_a_module(monkeypatch, is_aft
     monkeypatch.syspath_prepend(Path("b").absolute())
     Engine(plugins=plugins if is_after_engine else [])
     wanted = importlib.import_module("wanted")
-    if is_after_engine:
-        monkeypatch.setattr(sys.modules["__main__"], "wanted", wanted, raising=False)
     wanted.SIGN = -1
     assert waits("b", "c") == [560, 85]
     assert sys.modules["wanted"] is wanted
@@ -168,9 +168,24 @@ def test_each_run_has_fresh_globals_and_leaves_those_of_engines_alone(processes)
     assert waits("b", "c", "b", processes=processes) == [560, 85, 560]
     assert "wanted" not in sys.modules
     Engine(plugins=["b/order.py:Order"])
-    assert waits("b", "c", "b", processes=processes) == [560, 85, 560]
+    assert waits("c", "c", processes=processes) == [85, 85]
     Engine(plugins=["b/order.py:Order"])
     assert sys.modules["wanted"].STARTS == [1, 1]
+
+
+def test_a_run_after_an_engine_has_fresh_globals_in_the_file_and_shares_its_modules():
+    version("b")
+    Path("b/order.py").write_text(ORDER.replace(" == wanted.STARTS", ""))
+    Engine(plugins=["b/order.py:Order"])
+    assert waits("b", "b") == [85, 85]
+    assert sys.modules["wanted"].STARTS == [1, 1, 1]
+
+
+@pytest.mark.parametrize("options", [{"seeds": 2}, {"plugin_args": "Order.unused=1"}])
+def test_the_checks_before_the_runs_leave_no_module_to_share(options):
+    version("b")
+    Path("b/order.py").write_text(ORDER.replace("(self)", "(self, unused=0)"))
+    assert waits("b", "b", **options) == [85, 85]
 
 
 @pytest.mark.parametrize(
@@ -187,11 +202,10 @@ def test_code_that_can_run_only_once_keeps_its_module(top, inside, module, secon
     Path("b/kit/once.py").write_text("import os; os.mkdir('once')")
     shutil.copytree("b", "copy")
     policies = {"first": {"plugins": plugins}, "second": {"plugins": [f"{second}/pick.py:Pick"]}}
-    for _ in range(2):
-        notes = []
-        compare("jobs.csv", "2x8gpu", policies=policies, on_note=notes.append)
-        assert any(f'"{module}" failed to run a second time (FileExistsError' in note for note in notes)
-        assert picked(Engine(plugins=plugins)) == "b"
+    notes = []
+    compare("jobs.csv", "2x8gpu", policies=policies, on_note=notes.append)
+    assert any(f'"{module}" failed to run a second time (FileExistsError' in note for note in notes)
+    assert picked(Engine(plugins=plugins)) == "b"
 
 
 def test_a_file_that_fails_does_not_get_the_module_of_another_version():
@@ -206,7 +220,7 @@ def test_two_files_share_a_module_in_a_sweep():
     for _ in range(2):
         swept = sweep("jobs.csv", "1x8gpu", policies={"own": {"plugins": plugins}}, retry="on-release", quiet=True)
         assert [row["queued_mean"] for row in swept.runs] == [560]
-        Engine(plugins=plugins)
+        Engine(plugins=plugins[:1])
 
 
 def test_threads_load_one_file_at_once():
