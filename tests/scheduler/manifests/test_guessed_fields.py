@@ -51,6 +51,14 @@ def test_one_error_gives_a_tree_its_workload_refs(guess):
     assert run(tree(advised_field(error_of(run, tree(guess))))).bindings == {"default/p": "n"}
 
 
+def test_one_error_names_a_roots_policy_and_its_workload_ref():
+    root = manifest("scheduling.k8s.io/v1alpha3", "CompositePodGroup", "root", priority=0)
+    policy, reference = error_of(run, root).split(", and beside it ")
+    root["spec"] |= advised_field(reference) | {"schedulingPolicy": yaml.safe_load(policy.partition("such as")[2])}
+    leaf = make_pod_group("g").parent("root").min_count(1).obj()
+    assert run(root, leaf, pod(schedulingGroup={"podGroupName": "g"})).bindings == {"default/p": "n"}
+
+
 @pytest.mark.parametrize("field", ["podGroupName", "podGroup"])
 def test_a_guessed_field_leads_to_the_scheduling_group(field):
     corrected = pod(**advised_field(error_of(run, pod(**{field: "g"}))))
