@@ -146,7 +146,8 @@ def test_a_sweeps_warning_is_early_and_names_its_runs_with_and_without_the_cache
     for _ in range(2):
         notes = []
         result = sweep("jobs.csv", "1x8gpu", policies=["drf", "proportion", "hdrf"], on_note=notes.append, **options)
-        (warning,) = result.warnings
+        ((warning, runs),) = (text.split(" (under ") for text in result.warnings)
+        assert runs == "drf; hdrf)"
         first, *progress = (note for note in notes if note.startswith(("warning", "[")))
         assert (first, len(progress)) == (f"warning: {warning} (first under drf)", 3 - result.reused)
         assert f"under drf, hdrf: {warning}" in result.not_judged
