@@ -1,6 +1,7 @@
 """The two promises: programs written for a release still run, and what it stored still opens. See README.md."""
 
 import json
+import logging
 import runpy
 import shutil
 import subprocess
@@ -57,9 +58,13 @@ def run_program(case, monkeypatch):
     monkeypatch.syspath_prepend(Path.cwd())
     monkeypatch.delenv("PYTEST_XDIST_WORKER", raising=False)  # else a program's own pytest would time no benchmark
     monkeypatch.setattr(subprocess, "run", partial(run_here, subprocess.run))
+    logger = logging.getLogger("gangsched")  # a program may silence it, or add a handler
+    level = logger.level
+    monkeypatch.setattr(logger, "handlers", list(logger.handlers))
     try:
         runpy.run_path(str(Path.cwd() / case["python"]), run_name="__main__")
     finally:
+        logger.setLevel(level)
         for module in Path().glob("*.py"):  # other cases have modules of the same names
             sys.modules.pop(module.stem, None)
 
