@@ -10,6 +10,7 @@ import pytest
 from gangsched import Engine
 from gangsched.engine.model.trace_text import step_lines
 from gangsched_framework.objects import ClusterObject
+from gangsched_framework.status import error
 from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pod, pods
 
 
@@ -67,14 +68,15 @@ def test_the_chosen_rack_stands_for_those_like_it() -> None:
     text = printed(racks(*range(30, 1, -1)), leaf("g", 2, topology="rack"), pods("g", 2))
     assert "result: 2 pods bound to n28" in text
     assert "g-0 -> n28, g-1 -> n28" in text
-    assert len(text.splitlines()) == 10
+    assert "g: scores of r25, r24, r23 and 23 more are no higher" in text
+    assert len(text.splitlines()) == 9
 
 
 def test_only_a_group_that_no_rack_has_reached_is_not_evaluated() -> None:
     tree = [inner("root", 3, topology="rack"), *(leaf(name, 1, "root") for name in "abc")]
     text = printed(racks(1, 2), tree, *(pods(name, 1, cpu=2) for name in "abc"))
     words = " ".join(text.split())
-    assert "b - Unschedulable tried in another placement" in words
+    assert "b - Unschedulable tried in a discarded attempt" in words
     assert "c - Unschedulable not evaluated" in words
 
 
@@ -82,6 +84,30 @@ def test_a_dry_run_of_preemption_is_marked_and_repeats_no_message() -> None:
     text = printed(racks(1), pod("low", on="n0"), leaf("g", 2, priority=9), pods("g", 2, priority=9))
     assert "  dry run of preemption:\n    g: Unschedulable, 1 scheduled, minimum 2\n" in text
     assert text.count("placements are available") == 1
+
+
+def test_a_dry_run_without_placements_repeats_no_message() -> None:
+    gates = {"TopologyAwareWorkloadScheduling": False, "CompositePodGroup": False}
+    gang = leaf("g", 2, priority=9), pods("g", 2, priority=9)
+    assert printed(racks(1), pod("low", on="n0"), *gang, feature_gates=gates).count("minCount (2)") == 1
+
+
+def test_reverts_after_an_error_do_not_repeat_it_or_name_an_earlier_racks_pods() -> None:
+    class Broken:
+        def __init__(self, args, handle): ...
+
+        def filter(self, state, pod, node):
+            return error("broken") if (pod.name, node.name) == ("b-1", "n1") else None
+
+    tree = [inner("root", 2), leaf("a", 1, "root"), leaf("b", 1, "root", topology="rack")]
+    text = printed(racks(4, 4), tree, pods("a", 1), pods("b", 2), plugins=[Broken])
+    assert "      b: revert, taking back b-0\n    root: revert, taking back a-0\n" in text
+
+
+def test_the_second_pass_is_no_part_of_the_attempt_in_the_last_rack() -> None:
+    tree = [inner("root", 2), leaf("a", 1, "root"), leaf("b", 1, "root"), leaf("c", 1, "root", topology="rack")]
+    text = printed(racks(4, 4, 0), tree, pods("a", 2, cpu=4), pods("b", 1), pods("c", 2), policy="drf")
+    assert "\n    c-0 -> n1\n  c-1 -> n1\n" in text
 
 
 def test_a_lone_pods_refusal_and_its_notes_on_many_nodes_are_folded() -> None:
