@@ -44,7 +44,7 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     """Show how each node filters and scores a pod.
 
     Schedules the manifests as run does, then tries the pod alone. For each node it shows the first plugin that refuses
-    the pod, or every plugin's score as raw → normalized×weight. A bound pod is first taken off its node.
+    the pod, or every plugin's score as raw -> normalized×weight. A bound pod is first taken off its node.
 
     For podgroup/NAME or compositepodgroup/NAME, it shows the group's tree and pods as run does, and with
     -o wide the scheduler's own verdicts. If the pod or group waits, the steps of its next scheduling attempt follow.
