@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import copy
 import io
+import pickle
 from contextlib import redirect_stdout
 
 import pytest
@@ -38,6 +40,16 @@ def printed(*objects, **options) -> str:
     engine = Engine(tracing=True, **options)
     engine.apply(*objects)
     return str(engine.step())
+
+
+def test_a_copy_of_a_report_prints_the_same_rollback():
+    engine = Engine(tracing=True)
+    engine.apply(node("n", cpu=2), inner("root", 2), leaf("a", 1, "root"), leaf("b", 2, "root"))
+    engine.apply(pods("a", 1), pods("b", 2))
+    report = engine.step()
+    assert "rolled back" in str(report)
+    for twin in (copy.copy(report), copy.deepcopy(report), pickle.loads(pickle.dumps(report))):
+        assert (twin, str(twin)) == (report, str(report))
 
 
 def racks(*sizes):
