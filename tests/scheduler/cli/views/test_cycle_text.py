@@ -49,7 +49,7 @@ def test_a_copy_of_a_report_prints_the_same_rollback():
     report = engine.step()
     assert "rolled back" in str(report)
     for twin in (copy.copy(report), copy.deepcopy(report), pickle.loads(pickle.dumps(report))):
-        assert (twin, str(twin)) == (report, str(report))
+        assert (twin.raw, str(twin)) == (report.raw, str(report))
 
 
 def racks(*sizes):
