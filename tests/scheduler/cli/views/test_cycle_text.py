@@ -8,6 +8,7 @@ import pickle
 from contextlib import redirect_stdout
 
 import pytest
+from attrs import evolve
 
 from gangsched import Engine
 from gangsched.engine.model.trace_text import step_lines
@@ -50,6 +51,11 @@ def test_a_copy_of_a_report_prints_the_same_rollback():
     assert "rolled back" in str(report)
     for twin in (copy.copy(report), copy.deepcopy(report), pickle.loads(pickle.dumps(report))):
         assert (twin.raw, str(twin)) == (report.raw, str(report))
+
+
+def test_a_session_prints_the_refusal_of_equal_tasks_once():
+    tasks = [evolve(each, scheduler_name="volcano") for each in pods("g", 4)]
+    assert printed(node("n", cpu=2), leaf("g", 2), tasks).count("above its deserved limit") == 1
 
 
 def racks(*sizes):
