@@ -148,3 +148,8 @@ def test_the_items_of_a_typed_list_are_copied(tmp_path):
     items = [{"metadata": {"name": "p"}, "spec": template(2)["spec"]}]
     (tmp_path / "pods.json").write_text(json.dumps({"apiVersion": "v1", "kind": "PodList", "items": items}))
     assert document(tmp_path, [node("a")], "--fit", str(tmp_path / "pods.json"))["fit"]["copies"] == 4
+
+
+@pytest.mark.parametrize("name", ["p", "p-c0-0", "a-name-that-is-too-long-to-be-kept-in-a-copy"])
+def test_the_answer_names_a_pod_as_its_manifest_does(tmp_path, name):
+    assert document(tmp_path, [node("a")], "--fit", [pod(name, 9)])["fit"]["summary"].startswith(f"pod {name} needs")
