@@ -12,7 +12,7 @@ from gangsched.why.state.cluster import Cluster
 from gangsched_framework.status import unschedulable
 from tests.scheduler.engine.volcano.racks import hypernode
 from tests.scheduler.replay.traces import composite, group
-from tests.scheduler.why.manifests import GPU, conf, loaded, node, pod, template, vcjob, with_change
+from tests.scheduler.why.manifests import GPU, conf, loaded, node, pod, queue, template, vcjob, with_change
 
 HOST, REQUIRED = "kubernetes.io/hostname", "requiredDuringSchedulingIgnoredDuringExecution"
 KUBE = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration", "profiles": [{}]}
@@ -193,3 +193,13 @@ def test_packing_keeps_the_other_arguments_of_binpack():
     packing = loaded(*TWO_NODES, *gang(1, 1, 8, schedulerName="volcano"), config=config).why("g").remedies[0]
     new = {"binpack.weight": 10, "binpack.resources": f"example.com/fpga,{GPU}", f"binpack.resources.{GPU}": 10}
     assert packing.document()["change"]["config"][0]["setOptions"] == {"binpack": {"arguments": own | new}}
+
+
+def test_a_job_that_its_queue_holds_too_needs_no_new_nodes():
+    limited = queue("default", capability={GPU: 9})
+    engine = loaded(*TWO_NODES, limited, *gang(1, 1, 8, schedulerName="volcano"), config=conf())
+    pair = engine.why("g").remedies[0]
+    assert pair.steps[1].kind == "change-config"
+    pair.apply(engine)
+    engine.run()
+    assert len(engine.bindings) == 3
