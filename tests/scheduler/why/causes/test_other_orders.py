@@ -203,3 +203,9 @@ def test_a_job_that_its_queue_holds_too_needs_no_new_nodes():
     pair.apply(engine)
     engine.run()
     assert len(engine.bindings) == 3
+
+
+def test_a_placement_that_packing_has_found_is_not_left_in_doubt():
+    engine = after_run(node("a", 9), node("b", 10), *gang(3, 3, 3, 5, 5))
+    assert engine.why()[0].summary.endswith(MAY_FIT)
+    assert engine.why("g").summary.endswith("It would fit if the scheduler packed pods.")
