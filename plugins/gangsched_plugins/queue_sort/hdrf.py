@@ -18,7 +18,8 @@ from gangsched_plugins.fairshare.hdrf_book import HdrfBook
 class HDRF:
     """QueueSort of tenants by the tree of shares, and of jobs by their dominant shares.
 
-    Argument ``mode``: ``upstream`` (default, Volcano's) or ``paper`` (weights scale, exhausted resources do not count).
+    Argument ``mode``: ``upstream`` (default, Volcano's) or ``paper``, in which exhausted resources do not count and a
+    waiting gang cannot hide what its department holds.
     """
 
     name = names.HDRF
@@ -33,7 +34,7 @@ class HDRF:
         return (self.book.key(tenant.name),)
 
     def branch(self, tenant: TenantAccount) -> Branch:
-        """The levels above the tenant's own."""
+        """The levels above the tenant's own, and in mode ``paper`` the resource that it waits for most."""
         return self.book.branch(tenant.name)
 
     def key_in_branch(self, tenant: TenantAccount) -> Key:
