@@ -86,6 +86,12 @@ def counting_causes(labels):
     return replay_trace(jobs, rows, policy="kube", causes=True, quiet=True).summary["causes"]
 
 
+def replaying_a_table_under_volcano(labels):
+    rows = [dict(name=f"n{at}", gpus=8, **labels(rack, at)) for at, rack in enumerate("abb")]
+    jobs = [dict(submit=0, duration=10, gpus=16, topology="rack")]
+    assert {pod["node"] for pod in replay_trace(jobs, rows, policy="volcano", quiet=True).pods} == {"n1", "n2"}
+
+
 STORIES = (
     placing,
     growing_after_a_release,
@@ -95,6 +101,7 @@ STORIES = (
     explaining_a_tied_gang,
     explaining_the_possible_child,
     counting_causes,
+    replaying_a_table_under_volcano,
 )
 
 

@@ -8,7 +8,7 @@ from itertools import groupby
 from weakref import WeakKeyDictionary
 
 from gangsched_framework.matching.label_index import SelectorIndex, requirements_of
-from gangsched_framework.matching.selectors import LabelMatcher, SelectorError, compile_label_selector
+from gangsched_framework.matching.selectors import SelectorError, compile_label_selector
 from gangsched_framework.objects import Pod, PodDisruptionBudget
 from gangsched_framework.preemption.units import Unit
 
@@ -16,16 +16,25 @@ _Runs = list[tuple[tuple[int, ...], int]]
 """For each run of consecutive pods that the same budgets select: the numbers of those budgets, and its length."""
 
 
-class Budgets:
-    """The budgets, compiled and indexed by label. Immutable.
+def selects(budget: PodDisruptionBudget, pod: Pod) -> bool:
+    """Whether the budget selects the pod, as in the eviction API: an empty selector selects the whole namespace."""
+    return budget.namespace == pod.namespace and budget.selector is not None and budget.selector.matches(pod.labels)
 
-    kube-scheduler ignores an empty selector and a pod without labels. With ``strict`` both count, as in the eviction
-    API.
+
+def counts_for(budget: PodDisruptionBudget, pod: Pod) -> bool:
+    """Whether the budget selects the pod, and does not already list it as disrupted."""
+    return pod.name not in budget.disrupted and selects(budget, pod)
+
+
+class Budgets:
+    """The budgets, indexed by label. Immutable.
+
+    kube-scheduler 1.37 ignores an empty selector and a pod without labels. With ``strict`` both count.
     """
 
     def __init__(self, budgets: Sequence[PodDisruptionBudget], strict: bool = False) -> None:
         self._strict = strict
-        self._budgets: list[tuple[LabelMatcher, PodDisruptionBudget]] = []
+        self._budgets: list[PodDisruptionBudget] = []
         self._index: SelectorIndex[int] = SelectorIndex()
         self._runs: WeakKeyDictionary[Unit, _Runs] = WeakKeyDictionary()
         for budget in budgets:
@@ -35,7 +44,7 @@ class Budgets:
                 continue  # a malformed budget protects no pod
             if strict or not matcher.everything:
                 self._index.add(requirements_of(matcher, [budget.namespace]), len(self._budgets))
-                self._budgets.append((matcher, budget))
+                self._budgets.append(budget)
 
     @property
     def any(self) -> bool:
@@ -69,7 +78,7 @@ class Budgets:
 
     def selecting(self, pod: Pod) -> Iterator[PodDisruptionBudget]:
         """Yield the budgets that evicting the pod draws on."""
-        return (self._budgets[i][1] for i in self._selecting(pod))
+        return (self._budgets[i] for i in self._selecting(pod))
 
     def _draw(self, unit: Unit, left: dict[int, int]) -> int:
         """Take the unit's disruptions from ``left``, and return how many of its pods violate a budget.
@@ -80,7 +89,7 @@ class Budgets:
         for numbers, count in self._runs_of(unit):
             passing = count
             for i in numbers:
-                allowed = left.get(i, self._budgets[i][1].disruptions_allowed)
+                allowed = left.get(i, self._budgets[i].disruptions_allowed)
                 left[i] = allowed - passing
                 passing = min(passing, max(allowed, 0))
             violating += count - passing
@@ -95,12 +104,10 @@ class Budgets:
         return self._runs[unit]
 
     def _selecting(self, pod: Pod) -> Iterator[int]:
-        """A budget ignores a pod that it lists as disrupted, and, as in Kubernetes 1.37, a pod without labels."""
         if not pod.labels and not self._strict:
             return
         for i in self._index.candidates(pod):
-            matcher, budget = self._budgets[i]
-            if budget.namespace == pod.namespace and pod.name not in budget.disrupted and matcher.matches(pod.labels):
+            if counts_for(self._budgets[i], pod):
                 yield i
 
 

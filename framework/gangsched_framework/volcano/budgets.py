@@ -4,14 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from gangsched_framework.objects import Pod, PodDisruptionBudget
+from gangsched_framework.objects import PodDisruptionBudget
+from gangsched_framework.preemption.disruption import counts_for
 from gangsched_framework.volcano.infos import TaskInfo
-
-
-def counts_for(budget: PodDisruptionBudget, pod: Pod) -> bool:
-    """Whether the budget selects the pod, and does not already list it as disrupted."""
-    near = pod.namespace == budget.namespace and pod.name not in budget.disrupted
-    return near and budget.selector is not None and budget.selector.matches(pod.labels)
 
 
 def over_budget(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from functools import partial
 from itertools import compress
 from typing import Any
 
@@ -24,7 +25,7 @@ from gangsched_framework.status import Rows, Status
 from gangsched_plugins.common.arithmetic import round_half_away
 from gangsched_plugins.common.by_nodes import ByNodes
 from gangsched_plugins.common.pod_sums import Cells, Domains, DomainSums, Mask, RowSums, SumsCache, domains_of
-from gangsched_plugins.pod_topology_spread.constraints import HOSTNAME, Constraint, NodeInclusion
+from gangsched_plugins.pod_topology_spread.constraints import HOSTNAME, Constraint, NodeInclusion, is_counted
 from gangsched_plugins.pod_topology_spread.scoring import turned
 
 Floats = NDArray[np.floating[Any]]
@@ -140,16 +141,9 @@ class SpreadSums:
         return _Part(constraint, domains, rows, sums, present, exists, int(exists.sum()))
 
     def _rows(self, table: NodeTable, namespace: str, constraint: Constraint) -> RowSums:
-        """Count the pods that the selector matches in its namespace, except terminating ones. ``{}`` matches no pod."""
         matcher = constraint.matcher
-        everything = matcher.everything
-
-        def counts(other: Pod) -> int:
-            if everything or other.namespace != namespace or other.deletion_timestamp is not None:
-                return 0
-            return int(matcher.matches(other.labels))
-
-        meaning = (namespace, everything, matcher.equal, matcher.tests)
+        counts = partial(is_counted, namespace, matcher)
+        meaning = (namespace, matcher.equal, matcher.tests)
         return self._cache.of(table, meaning, counts, [requirements_of(matcher, (namespace,))])
 
 

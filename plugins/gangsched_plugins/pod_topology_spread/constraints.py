@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from operator import attrgetter
 from typing import Any
 
@@ -181,18 +182,23 @@ def has_keys(constraints: Iterable[Constraint], labels: Mapping[str, str]) -> bo
     return all(constraint.key in labels for constraint in constraints)
 
 
+def is_selected(namespace: str, matcher: LabelMatcher, other: Pod) -> bool:
+    """Whether a constraint of a pod in this namespace selects ``other``."""
+    return other.namespace == namespace and matcher.matches(other.labels)
+
+
+def is_counted(namespace: str, matcher: LabelMatcher, other: Pod) -> bool:
+    """Whether the constraint counts ``other``. Terminating pods do not count, and the selector ``{}`` counts none."""
+    return other.deletion_timestamp is None and is_selected(namespace, matcher, other) and not matcher.everything
+
+
 class MatchCounts:
-    """Counts by row the pods that a selector matches in its namespace, except terminating ones. ``{}`` matches none."""
+    """Counts by row the pods that a constraint counts."""
 
     def __init__(self) -> None:
         self._rows = RowCounts()
 
     def column(self, table: NodeTable, namespace: str, matcher: LabelMatcher) -> Sequence[int]:
         """The current number of matching pods on each row."""
-        if matcher.everything:
-            return bytes(len(table.pods))
-
-        def counts(other: Pod) -> bool:
-            return other.namespace == namespace and other.deletion_timestamp is None and matcher.matches(other.labels)
-
+        counts = partial(is_counted, namespace, matcher)
         return self._rows.column(table, (namespace, matcher.equal, matcher.tests), counts)

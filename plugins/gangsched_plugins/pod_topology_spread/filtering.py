@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from attrs import define
 
 from gangsched_framework.objects import Node, Pod
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_plugins.common.kept_counts import SharedCounts
-from gangsched_plugins.pod_topology_spread.constraints import Constraint, NodeInclusion, has_keys
+from gangsched_plugins.pod_topology_spread.constraints import (
+    Constraint,
+    NodeInclusion,
+    has_keys,
+    is_counted,
+    is_selected,
+)
 
 
 @define(eq=False)
@@ -97,20 +103,17 @@ class FilterState:
 
     def follow(self, other: Pod, node: NodeInfo, amount: int) -> None:
         """Update the counts to what ``of`` would find after a pod has arrived on a node (+1) or left it (−1)."""
-        if other.deletion_timestamp is None:
-            self.change(other, node.node, amount, empty_selects=False)
+        self.change(other, node.node, amount, counts=is_counted)
 
-    def change(self, other: Pod, node: Node, amount: int, *, empty_selects: bool = True) -> None:
+    def change(self, other: Pod, node: Node, amount: int, *, counts: Callable[..., bool] = is_selected) -> None:
         """Update the counts for a pod that is added to (+1) or removed from (−1) a node.
 
-        Unlike in ``of``, terminating pods count here. With ``empty_selects``, so does the selector ``{}``.
+        The default differs from ``of`` on purpose: upstream's AddPod and RemovePod count every selected pod.
         """
-        if other.namespace != self.namespace or not has_keys(self.constraints, node.labels):
+        if not has_keys(self.constraints, node.labels):
             return
         for constraint, domains in zip(self.constraints, self.counts, strict=True):
-            if constraint.matcher.everything and not empty_selects:
-                continue
-            if constraint.matcher.matches(other.labels) and self.inclusion.admits(constraint, node):
+            if counts(self.namespace, constraint.matcher, other) and self.inclusion.admits(constraint, node):
                 domains.add(node.labels[constraint.key], amount)
 
     def violation(self, node: NodeInfo) -> str | None:

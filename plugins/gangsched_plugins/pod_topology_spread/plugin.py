@@ -29,6 +29,7 @@ from gangsched_plugins.pod_topology_spread.constraints import (
     OwnerIndex,
     compile_constraints,
     default_matcher,
+    is_selected,
     parse_defaults,
 )
 from gangsched_plugins.pod_topology_spread.filtering import FilterState
@@ -126,11 +127,7 @@ class PodTopologySpread:
             for data in map(self._read, states)
             for each in data.constraints
         }
-
-        def is_counted(other: Pod) -> bool:
-            return any(other.namespace == name and each.matches(other.labels) for name, each in selectors.values())
-
-        return is_counted
+        return lambda other: any(is_selected(namespace, matcher, other) for namespace, matcher in selectors.values())
 
     def _read(self, state: CycleState) -> FilterState:
         data = state.read(_FILTER)

@@ -17,6 +17,7 @@ class Pdb(InTreePlugin):
     name = "pdb"
 
     def on_session_open(self, session: Session) -> None:
+        # Unlike the eviction API, Volcano ignores a budget with an empty selector.
         self._budgets = [each for each in session.disruption_budgets if each.selector and not each.selector.empty]
         self._unlabelled: dict[JobInfo, TaskInfo] = {}
         session.add_preemptable(self._within_budgets)

@@ -17,6 +17,7 @@ from gangsched.manifests.workloads.built_in import REPLICATED
 from gangsched_framework.durations import FOREVER, SECOND
 from gangsched_framework.gpus import GPU_MILLI, WHOLE_GPU
 from gangsched_framework.objects import Pod
+from gangsched_framework.preemption.disruption import selects
 from gangsched_framework.resources import CPU, MEMORY
 
 _PREFIX = "cluster-autoscaler.kubernetes.io/"
@@ -120,9 +121,5 @@ class Planner:
 
     def _budgets_of(self, pod: Pod) -> Iterator[str]:
         for key, budget in self._world.disruption_budgets.items():
-            if (
-                budget.namespace == pod.namespace
-                and budget.selector is not None
-                and budget.selector.matches(pod.labels)
-            ):
+            if selects(budget, pod):
                 yield key

@@ -37,6 +37,7 @@ from gangsched_framework.objects import (
     PriorityClass,
     replace_condition,
 )
+from gangsched_framework.preemption.disruption import selects
 
 _COMPACT_AFTER = 1000
 _FIXED = attrgetter("priority", "gang", "preemption_policy", "api_group", "before_1_37")
@@ -266,7 +267,7 @@ class Cache:
         """Count a victim against its PDBs now. Their status lags, so the next preemptor would reuse the allowance."""
         for key, names in self._budgets.get(pod.namespace, {}).items():
             budget = self.objects[key]
-            if budget.selector is not None and budget.selector.matches(pod.labels):
+            if selects(budget, pod):
                 (names.add if evicted else names.discard)(pod.name)
                 self._deliver(budget)
 

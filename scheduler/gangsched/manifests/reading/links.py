@@ -33,6 +33,7 @@ from gangsched_framework.objects import (
     PodGroup,
     ResourceQuota,
 )
+from gangsched_framework.preemption.disruption import selects
 
 _KEPT_OF_NAME = 40
 """Characters of a workload's name that remain when a controller shortens the name of a pod."""
@@ -213,7 +214,7 @@ class Links:
 
     def _with_disruptions_allowed(self, budget: PodDisruptionBudget, pods: Iterable[Pod]) -> PodDisruptionBudget:
         """The budget with the status that its controller would write, if any pod that it selects has a node."""
-        selected = [pod for pod in pods if budget.selector and budget.selector.matches(pod.labels)]
+        selected = [pod for pod in pods if selects(budget, pod)]
         if not any(pod.node_name for pod in selected):
             return budget
         allowed = _disruptions_allowed(self._budgets[budget.namespace, budget.name], selected)

@@ -11,6 +11,7 @@ from gangsched.notes import Tell, as_warning, indented
 from gangsched.traces.tables.cells import is_missing
 from gangsched.traces.tables.jobs import Job
 from gangsched.traces.tables.roles import position_of, roles_of
+from gangsched_framework.group_domains import split_by_domain
 from gangsched_framework.objects import HyperNode, Node
 
 _ANYWHERE = "none"
@@ -37,8 +38,8 @@ class Topology:
         asked = Counter(map(self._asked_by, jobs)) if default or self._at is not None else Counter[str]()
         del asked[""]
         known = {label for node in nodes for label in node.labels} if asked else set()
-        self.labels = [label for label in asked if label in known]
-        if unknown := [label for label in asked if label not in known]:
+        self.labels = [label for label in asked if label in known and self._domains(label)]
+        if unknown := [label for label in asked if label not in self.labels]:
             what = counted(
                 sum(asked[label] for label in unknown),
                 "[job asks|jobs ask] for a topology label that no node has. The replay ignores such labels",
@@ -90,8 +91,5 @@ class Topology:
         return hypernodes
 
     def _domains(self, label: str) -> dict[str, list[str]]:
-        domains: dict[str, list[str]] = {}
-        for node in self._nodes:
-            if label in node.labels:
-                domains.setdefault(node.labels[label], []).append(node.name)
-        return domains
+        positions_by_domain = split_by_domain(self._nodes, label).items()
+        return {domain: [self._nodes[at].name for at in positions] for domain, positions in positions_by_domain}
