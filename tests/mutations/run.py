@@ -1,6 +1,5 @@
 """Apply each mutation to a copy of the tree and check that a test fails: ``python -m tests.mutations.run``.
 
-With ``--sample``, the mutations are drawn at random instead.
 Prints a Markdown table. The test that ``caught_by.json`` names runs first, so most mutations cost one test.
 Exit code 1: a mutation survived. Exit code 2: a mutation cannot be applied, or a test also fails without it.
 """
@@ -22,7 +21,6 @@ from hypothesis import Phase, settings
 
 from tests.locate import ROOT, locate
 from tests.mutations.mutations import ENGINE, MUTATIONS, PRODUCT
-from tests.mutations.sample import draw
 
 SOURCES = ("scheduler", "framework", "plugins", "queue")
 FOLDERS = ("queue", "framework", "scheduler/engine", "scheduler/policies", "properties")
@@ -145,15 +143,10 @@ def main(arguments=None):
     parser.add_argument("--open", action="store_true", help="only mutations without a known test")
     parser.add_argument("--known", action="store_true", help="run only the known test; do not search for another")
     parser.add_argument("--write", action="store_true", help="update caught_by.json")
-    parser.add_argument("--sample", type=int, metavar="COUNT", help="draw this many random mutations")
-    parser.add_argument("--seed", type=int, default=0, help="the seed of the sample")
     options = parser.parse_args(arguments)
-    if options.sample and (options.write or options.known):
-        parser.error("caught_by.json knows no random mutations; leave out --write and --known")
-    mutations = draw(options.sample, options.seed) if options.sample else MUTATIONS
     stored = json.loads(CAUGHT_BY.read_text(encoding="utf-8"))
-    known = {mutation.what: stored.get(mutation.what, "") for mutation in mutations}
-    chosen = [m for m in mutations if options.k in f"{m.file}: {m.what}"]
+    known = {mutation.what: stored.get(mutation.what, "") for mutation in MUTATIONS}
+    chosen = [m for m in MUTATIONS if options.k in f"{m.file}: {m.what}"]
     chosen = [m for m in chosen if not (options.open and locate(known[m.what]))]
     problems = [problem for mutation in chosen if (problem := broken(mutation))]
     if problems:

@@ -8,7 +8,6 @@ import pytest
 
 from tests.mutations.mutations import MUTATIONS, Mutation
 from tests.mutations.run import ROOT, broken
-from tests.mutations.sample import draw
 
 
 @pytest.mark.parametrize("mutation", MUTATIONS, ids=lambda mutation: mutation.what)
@@ -21,11 +20,3 @@ def test_its_text_is_there_and_its_result_is_python(mutation: Mutation) -> None:
 def test_there_are_enough() -> None:
     assert len(MUTATIONS) >= 40
     assert len({mutation.what for mutation in MUTATIONS}) == len(MUTATIONS)
-
-
-def test_a_sample_follows_its_seed_and_changes_the_code() -> None:
-    sample, again, other = (draw(20, seed, folders=["host/pools"]) for seed in (1, 1, 2))
-    assert sample == again != other
-    for mutation in sample:
-        assert not broken(mutation)
-        assert ast.dump(ast.parse(mutation.new)) != ast.dump(ast.parse(mutation.old))
