@@ -80,14 +80,12 @@ _BATCH = {
 # Not in the default profile: for pods that request part of a GPU.
 _DEVICES = {"GPUSharing": "gpu_sharing"}
 
-# Not in the default profile: takes back what a queue has lent. Users may have their own plugin of this name.
-_RECLAIM = {"Reclaim": "reclaim"}
-
-# Not in the default profile: plugins of kubernetes-sigs/scheduler-plugins. Users have their own ports of these names.
-_SCHEDULER_PLUGINS = {
+# Not in the default profile. Users may have their own plugins of these names, so every new plugin belongs here.
+_REPLACEABLE = {
     "CapacityScheduling": "capacity_scheduling",
     "NodeResourcesAllocatable": "node_resources_allocatable",
     "PreemptionToleration": "preemption_toleration",
+    "Reclaim": "reclaim",
 }
 
 # Session plugins, in the package volcano. Each has the name of its module, with hyphens.
@@ -118,7 +116,7 @@ def default_registry() -> Registry:
         registry.defer(plugin.name, plugin)
     for name, module in (_FAIR_SHARE | _BATCH | _DEVICES).items():
         registry.defer(name, f"gangsched_plugins.{module}:{name}")
-    for name, module in (_SCHEDULER_PLUGINS | _RECLAIM).items():
+    for name, module in _REPLACEABLE.items():
         registry.defer(name, f"gangsched_plugins.{module}:{name}", replaceable=True)
     for name, module in _VOLCANO.items():
         registry.session_plugins[module.replace("_", "-")] = f"gangsched_plugins.volcano.{module}:{name}"

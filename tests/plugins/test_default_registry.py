@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from gangsched.config.arguments import ARGUMENTS
 from gangsched_framework.registry import Registry
 from gangsched_framework.testing import FakeHandle
 from gangsched_plugins import names
@@ -50,6 +51,16 @@ BATCH = {
     names.REMAINING_TIME_PREEMPTION,
 }
 """What the policy presets enable: kube-scheduler has none of these either."""
+TAKEN_NAMES = {
+    *("SchedulingGates", "PrioritySort", "NodeName", "NodeUnschedulable", "TaintToleration", "NodeAffinity"),
+    *("NodePorts", "NodeResourcesFit", "VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone"),
+    *("PodTopologySpread", "InterPodAffinity", "DynamicResources", "DefaultPreemption", "ImageLocality"),
+    *("NodeResourcesBalancedAllocation", "DefaultBinder", "NodeDeclaredFeatures", "GangScheduling", "GPUSharing"),
+    *("TopologyPlacementGenerator", "PodGroupPodsCount", "Priority", "Gang", "DRF", "HDRF", "Proportion", "Capacity"),
+    *("QueueDRF", "DecayedUsage", "ArrivalSort", "DurationSort", "NoBackfill", "EasyBackfill"),
+    *("ConservativeBackfill", "RemainingTimePreemption"),
+}
+"""The names that a user's plugin may not have. Never add one, because a user may have a plugin of that name."""
 
 
 def test_the_tiers_of_fair_sharing_sort_dynamically() -> None:
@@ -60,6 +71,41 @@ def test_the_tiers_of_fair_sharing_sort_dynamically() -> None:
 def test_every_name_has_its_plugin() -> None:
     declared = {value for key, value in vars(names).items() if key.isupper()}
     assert set(default_registry()) == declared
+
+
+def test_a_plugin_with_a_new_name_gives_way_to_a_users_plugin_of_that_name():
+    registry = default_registry()
+    for name in sorted(set(registry) - TAKEN_NAMES):
+        users_plugin = type(name, (), {"name": name})
+        registry.register(name, users_plugin)  # if this raises, move the built-in plugin to _REPLACEABLE
+        assert registry.class_of(name) is users_plugin
+
+
+class NotedReads(dict):
+    """Empty arguments that note which of them a plugin asks for."""
+
+    def __init__(self):
+        self.asked = set()
+
+    def get(self, name, default=None):
+        self.asked.add(name)
+        return default
+
+    def __contains__(self, name):
+        self.asked.add(name)
+        return False
+
+
+def test_every_argument_that_a_plugin_reads_is_declared_in_config_arguments():
+    registry = default_registry()
+    read = set()
+    for name in registry:
+        arguments = NotedReads()
+        registry.class_of(name)(arguments, FakeHandle())
+        read |= {(name, argument) for argument in arguments.asked}
+    declared = {(name, argument) for name, arguments in ARGUMENTS.items() for argument in arguments.shape.fields}
+    assert (names.HDRF, "mode") in read
+    assert read - declared == set()
 
 
 def test_every_plugin_is_built_without_arguments_and_bears_its_name() -> None:
