@@ -56,6 +56,7 @@ nav:
   - Flags of each command: reference/commands.md
   - Python:
     - docs/reference/engine.md
+    - docs/reference/objects.md
     - docs/reference/plugins.md
     - docs/reference/session-plugins.md
     - docs/reference/kinds.md

@@ -1,9 +1,11 @@
 """The examples of the READMEs work as printed."""
 
+import json
 import shlex
 
 import pytest
 
+from gangsched import replay_trace
 from tests.docs.pages import ROOT, assert_benchmark_shown, assert_pasted, assert_shown, blocks, follow, text_of
 from tests.scheduler.cli.command import gangsched
 
@@ -29,6 +31,13 @@ def test_the_rollback(monkeypatch):
     monkeypatch.chdir(ROOT)
     (step,) = follow("README.md#see-a-rollback")
     assert_shown(*step)
+
+
+def test_the_short_event_trace_replays():
+    (trace,) = blocks("README.md", "json")
+    replay = replay_trace([json.loads(line) for line in trace.splitlines()], "1x8gpu")
+    assert list(replay.bindings) == ["default/a"]
+    assert "warnings" not in replay.summary
 
 
 @pytest.mark.slow
