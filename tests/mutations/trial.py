@@ -37,6 +37,7 @@ class Trial:
         self._switches, self._descriptions, self._seconds, self._output = switches, descriptions, seconds, output
         self._surveyed = {}
         self._passes_alone = {}
+        self._last_kill = {}
         self._has_failed = False
         self.verdicts = Counter()
 
@@ -80,19 +81,23 @@ class Trial:
             if failed not in self._passes_alone:
                 self._passes_alone[failed] = self._run([failed])[1] is None
             if self._passes_alone[failed]:
+                self._last_kill[failed] = number
                 return KILLED, failed
             tests = tests[len(passed) + 1 :]
         return SURVIVED, None
 
     def _most_promising_first(self, tests):
-        """Start with cheap tests that reach little code, and put off the further cases of one test function."""
+        """Start with the latest killers, because neighbouring mutants often break the same test.
+
+        Then take cheap tests that reach little code, and put off the further cases of one test function.
+        """
         price = {test: self._surveyed[test].cost * len(self._surveyed[test].reached) for test in tests}
         cases_seen = Counter()
         for test in sorted(tests, key=price.get):
             function = test.nodeid.partition("[")[0]
             cases_seen[function] += 1
             price[test] *= cases_seen[function]
-        return sorted(tests, key=price.get)
+        return sorted(tests, key=lambda test: (-self._last_kill.get(test, -1), price[test]))
 
     def _run(self, tests, mutant=None, seconds=math.inf):
         """Run tests in a fork until one fails or the time is over. Return a ``Passed`` for each, and the failed one."""

@@ -9,9 +9,10 @@ from gangsched_framework.events import Action, ClusterEvent, Hint, Resource
 from gangsched_framework.infos import PodGroupInfo
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.placement import Progress
+from gangsched_framework.policies import TASK_NAME
 from gangsched_framework.status import Code
 from gangsched_plugins.gang_scheduling import GangScheduling
-from tests.plugins.group_world import handle_over, inner, leaf, pod
+from tests.plugins.group_world import handle_over, inner, leaf, node, pod
 
 CHAIN: list[Group] = [inner("c1"), inner("c2", parent="c1"), inner("c3", parent="c2"), inner("c4", parent="c3")]
 
@@ -105,6 +106,32 @@ def test_placement_feasible(minimum: int | None, remaining: int, scheduled: int,
         assert ("" if status is None else status.message) == message
 
 
+@pytest.mark.parametrize(
+    ("running", "assumed", "unmet"),
+    [
+        (["driver"], ["worker", "worker"], ""),
+        ([], ["driver", "worker", "worker"], ""),
+        (["terminating driver"], ["worker", "worker"], ""),
+        (["driver"], ["driver", "worker"], "task worker (2) cannot be satisfied: 1 scheduled"),
+        ([], ["worker", "worker", "worker"], "task driver (1) cannot be satisfied: 0 scheduled"),
+        ([], ["worker", "other", "other"], "task driver (1) cannot be satisfied: 0 scheduled"),
+    ],
+)
+def test_each_task_needs_its_own_minimum_of_running_and_assumed_pods(running, assumed, unmet):
+    def member(name, task, node_name=""):
+        deleted_at = 1 if task.startswith("terminating") else None
+        return pod(name, "g", node_name, annotations={TASK_NAME: task.split()[-1]}, deletion_timestamp=deleted_at)
+
+    group = leaf("g", 3, min_task_member={"driver": 1, "worker": 2})
+    handle = handle_over([group], [member(f"r{at}", task, "n") for at, task in enumerate(running)], [node("n")])
+    for at, task in enumerate(assumed):
+        handle.snapshot.assume(member(f"a{at}", task), "n")
+    handle.snapshot.assume(pod("stranger", "other", annotations={TASK_NAME: "driver"}), "n")
+    plugin, state = GangScheduling({}, handle), PlacementCycleState(PodGroupCycleState())
+    status = plugin.placement_feasible(state, PodGroupInfo(group), Progress(remaining=0, scheduled=3))
+    assert ("" if status is None else status.message.removeprefix("the minimum of ")) == unmet
+
+
 COMPOSITE = Resource.COMPOSITE_POD_GROUP
 TREE: list[Group] = [inner("r", 2), leaf("g", 2, "r"), leaf("h", 2, "r"), leaf("other", 2)]
 
@@ -133,6 +160,10 @@ def test_hints(resource: Resource, action: Action, old: Group | None, new: Pod |
     assert asked == [hint]
     plain = [r.hint(pod("p"), old, new) for r in plugin.events_to_register() if r.event.matches(event) and r.hint]
     assert plain == [Hint.SKIP]
+
+
+def test_an_event_concerns_only_the_tree_of_its_object():
+    assert {each.within_tree for each in GangScheduling({}, handle_over()).events_to_register()} == {True}
 
 
 def test_composite_groups_are_watched_only_with_their_gate() -> None:

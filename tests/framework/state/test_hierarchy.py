@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
+from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, EntityKey, Group, Pod, PodGroup
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
 from gangsched_framework.state.readiness import VOLCANO_GROUP_API
@@ -427,10 +428,15 @@ def test_children_are_in_order_of_name_then_kind() -> None:
     assert world.children(key("R")) == [key("a"), twin.key, key("b"), key("c")]
 
 
+def test_by_default_the_time_of_creation_does_not_order_children():
+    younger = evolve(leaf("a", 1, "R"), creation_timestamp=10 * SECOND)
+    assert World().add(inner("R", 1), leaf("b", 1, "R"), younger).children(key("R")) == [key("a"), key("b")]
+
+
 def test_children_can_be_in_order_of_creation_in_whole_seconds_then_name() -> None:
     second = 1_000_000_000
     world = World(child_order="creation").add(inner("R", 1))
-    for name, created in (("c", 0), ("b", second), ("a", second + 1)):
+    for name, created in (("c", second - 1), ("b", second), ("a", second + 1)):
         world.add(evolve(leaf(name, 1, "R"), creation_timestamp=created))
     assert [child.name for child in world.children(key("R"))] == ["c", "a", "b"]
     world.add(evolve(leaf("a", 1, "R"), creation_timestamp=0))  # recreated earlier: it moves
@@ -451,6 +457,12 @@ def test_leaves_below_a_group_include_placeholders_and_survive_cycles() -> None:
     assert list(world.leaves_below(key("A"))) == [key("g")]
     assert list(world.leaves_below(key("P"))) == [key("h")]
     assert list(world.leaves_below(key("unknown"))) == []
+
+
+@pytest.mark.parametrize(("levels", "names"), [(1, []), (2, ["a"]), (3, ["b", "a"])])
+def test_the_group_itself_is_the_first_of_the_levels_that_are_searched_for_leaves(levels, names):
+    world = World().add(inner("R", 1), inner("B", 1, "R"), leaf("a", 1, "R"), leaf("b", 1, "B"))
+    assert [each.name for each in world.leaves_below(key("R"), levels)] == names
 
 
 # --- scheduled pods --------------------------------------------------------------------------------------

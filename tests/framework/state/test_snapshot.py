@@ -86,6 +86,26 @@ def test_a_refresh_shows_nodes_that_came_and_changed() -> None:
     assert snapshot.nodes[0].node is changed
 
 
+def test_each_refresh_gives_the_cycle_a_new_number():
+    """Caches that hold for one cycle compare it."""
+    snapshot = make_snapshot(NODES)
+    first = snapshot.cycle
+    snapshot.refresh()
+    assert snapshot.cycle == first + 1
+
+
+@pytest.mark.parametrize("listing", ["nodes", "all_nodes"])
+def test_a_users_plugin_gets_one_copy_of_the_nodes_until_it_changes_that_copy(listing):
+    snapshot = make_snapshot(NODES)
+    snapshot.floor = snapshot.mark()
+    copy = getattr(snapshot, listing)
+    assert getattr(snapshot, listing) is copy
+    copy.reverse()
+    assert [node.name for node in getattr(snapshot, listing)] == ["n1", "n2", "n3"]
+    snapshot.floor = None
+    assert [node.name for node in getattr(snapshot, listing)] == ["n1", "n2", "n3"]
+
+
 def test_a_node_is_found_by_name_whatever_the_placement() -> None:
     snapshot = make_snapshot(NODES)
     snapshot.enter(Placement("one", (0,)))
@@ -152,6 +172,42 @@ def test_a_rollback_to_a_later_mark_keeps_the_earlier_steps() -> None:
     snapshot.rollback(mark)
     assert list(snapshot.nodes[0].pods) == ["default/p"]
     assert snapshot.steps_since(0) == [(first, "n1")]
+
+
+@pytest.mark.parametrize("mistake", [Snapshot.commit, lambda snapshot: snapshot.rollback(0)], ids=["commit", "undo"])
+def test_a_users_plugin_that_reaches_for_the_engines_steps_changes_nothing_and_is_noticed(mistake):
+    snapshot, member = make_snapshot(NODES), make_pod("p").obj()
+    snapshot.assume(member, "n1")
+    snapshot.floor = snapshot.mark()
+    snapshot.rollback(snapshot.mark())
+    assert not snapshot.hit_floor
+    mistake(snapshot)
+    assert snapshot.hit_floor
+    assert snapshot.steps_since(0) == [(member, "n1")]
+
+
+@pytest.mark.parametrize("unseen", [True, False])
+def test_a_trial_shows_in_the_tables_logs_only_on_request(unseen):
+    snapshot = make_snapshot(NODES)
+    cursors = snapshot.table.row_cursor(), snapshot.table.move_cursor()
+    for cursor in cursors:
+        cursor.read()
+    trial = snapshot.begin_trial()
+    snapshot.assume(make_pod("p").obj(), "n1")
+    snapshot.end_trial(trial, unseen=unseen)
+    assert not snapshot.nodes[0].pods
+    assert [not cursor.read() for cursor in cursors] == [unseen, unseen]
+
+
+def test_a_cache_that_begins_to_follow_the_moves_during_a_trial_sees_it_undone():
+    snapshot, member = make_snapshot(NODES), make_pod("p").obj()
+    trial = snapshot.begin_trial()
+    snapshot.assume(member, "n1")
+    moves = snapshot.table.move_cursor()
+    moves.read()
+    snapshot.end_trial(trial)
+    first_row, left = 0, -1
+    assert moves.read() == [(member, first_row, left)]
 
 
 def test_a_removed_pod_comes_back_to_its_place_among_the_pods() -> None:
@@ -373,7 +429,8 @@ SnapshotMachine.TestCase.settings = settings(max_examples=examples(150), statefu
 TestSnapshotMachine = SnapshotMachine.TestCase
 
 
-def test_a_rollback_reverts_only_the_claim_writes_after_its_mark():
+@pytest.mark.parametrize("commits", [False, True])
+def test_a_rollback_reverts_only_the_claim_writes_after_its_mark(commits):
     snapshot = make_snapshot(NODES)
 
     def assume(name):
@@ -385,6 +442,8 @@ def test_a_rollback_reverts_only_the_claim_writes_after_its_mark():
         return pod, write
 
     kept, write = assume("kept")
+    if commits:
+        snapshot.commit()
     mark = snapshot.mark()
     reverted, _ = assume("reverted")
     snapshot.rollback(mark)
