@@ -122,3 +122,35 @@ def test_the_error_for_a_timeout_without_a_unit_advises_one_that_lasts_as_long()
     engine.apply(advised)
     assert not [text for text in engine.warnings if "timeout" in text]
     assert timeout_of(advised["spec"]["policies"][0]) == 300 * 10**9
+
+
+def train_job(policy, *, queue_on_pods=True):
+    """Return the engine that has run a TrainJob of two pods for Volcano, of which the node holds one."""
+    pod = JOB["spec"]["template"] | {"metadata": {"annotations": {QUEUE_NAME: "a"} if queue_on_pods else {}}}
+    jobs = [{"name": "node", "template": {"spec": {"parallelism": 2, "template": pod}}}]
+    runtime = manifest("ClusterTrainingRuntime", TRAINER, "r", template={"spec": {"replicatedJobs": jobs}}, **policy)
+    patches = [{"manager": "m", "trainingRuntimeSpec": {"template": {"metadata": {"annotations": {QUEUE_NAME: "a"}}}}}]
+    job = manifest("TrainJob", TRAINER, "w", runtimeRef={"name": "r"}, runtimePatches=[] if queue_on_pods else patches)
+    engine = Engine()
+    engine.apply(make_node("n").capacity(cpu=64, memory="64Gi", gpu=1, pods=110).obj(), make_queue("a").obj())
+    engine.apply(runtime, job)
+    engine.run()
+    return engine
+
+
+@pytest.mark.parametrize("policy", [{}, {"podGroupPolicy": {"coscheduling": {}}}])
+def test_a_train_job_without_volcanos_policy_is_no_gang_and_keeps_the_queue_of_its_pods(policy):
+    engine = train_job(policy)
+    (warning,) = engine.warnings
+    assert "set podGroupPolicy: {volcano: {}} in its runtime" in warning
+    assert len(engine.bindings) == 1
+    assert {queue.name for queue in engine.shares().queues if queue.allocated} == {"a"}
+
+
+def test_the_advised_policy_makes_a_train_job_a_gang():
+    engine = train_job({"podGroupPolicy": {"volcano": {}}}, queue_on_pods=False)
+    assert (len(engine.bindings), list(engine.warnings)) == (0, [])
+
+
+def test_a_train_job_without_a_policy_is_told_that_volcano_reads_no_queue_in_its_patches():
+    assert any("reads it on the pod template" in text for text in train_job({}, queue_on_pods=False).warnings)
