@@ -8,7 +8,8 @@ import pytest
 from gangsched.host.kueue.preemption import Protection
 from gangsched.host.kueue.reasons import shortages
 from tests.dump_manifests import pod
-from tests.kueue_manifests import GPU, after, cluster, configuration, flavor, job, node, priority_class, queue
+from tests.kueue_manifests import GPU, after, cluster, configuration, flavor, groups, job, node, priority_class, queue
+from tests.kueue_manifests import kueue as kueue_object
 from tests.scheduler.why.evidence.test_kueue_waits import PENDING, answer, condition, held, holding, member, workload
 from tests.scheduler.why.loss_records import at
 from tests.scheduler.why.manifests import dumped, loaded
@@ -279,10 +280,33 @@ def test_the_reported_protections_agree_with_the_search_for_victims(seed):
         assert own.free(("a", GPU)) + sum(each.usage["a", GPU] for each in unprotected) < lack.short["a", GPU]
 
 
+KEEPS_ALL = {"lendingLimit": 0}
+
+
+@pytest.mark.parametrize(
+    "keeper",
+    [
+        member("serve", 8, KEEPS_ALL),
+        [
+            kueue_object("Cohort", "inner", parentName="all", resourceGroups=groups({"a": 0}, **KEEPS_ALL)),
+            *queue("serve", 8, cohortName="inner"),
+        ],
+    ],
+    ids=["queue", "cohort"],
+)
+def test_jobs_in_quota_that_is_not_lent_are_neither_holders_nor_to_be_waited_for(keeper):
+    running = [job("server", "serve", gpus=8), job("lender", "y", gpus=4)]
+    engine, found = asked([*member("x", 0), *member("y", 4), *keeper], running, job("j", "x", gpus=2))
+    assert found.summary.endswith("; what it may borrow is held by job/default/lender.")
+    (ending,) = (each for each in found.remedies if each.kind in ("wait-for-jobs", "delete-jobs"))
+    assert "server" not in ending.text
+    ending.apply(engine)
+    assert after(engine) == {"server": 1, "j": 1}
+
+
 # --- prevention -------------------------------------------------------------------------------------------------------
 
 ONLY_BORROWERS = "Kueue preempts for another queue only in a ClusterQueue that exceeds its nominal quota."
-QUOTA = "Move quota to ClusterQueue y: with a nominalQuota of 8 GPUs in flavor a, its jobs need not borrow."
 PRIORITY = "A priority of at least 3 would have protected it from job/default/j."
 RECLAIMS = "ClusterQueue x has reclaimWithinCohort:"
 
@@ -290,16 +314,16 @@ RECLAIMS = "ClusterQueue x has reclaimWithinCohort:"
 @pytest.mark.parametrize(
     ("queues", "to", "prevention"),
     [
-        (lent(4, **policies("LowerPriority")), "y", (QUOTA, PRIORITY, f"{RECLAIMS} LowerPriority.")),
+        (lent(4, **policies("LowerPriority")), "y", (ONLY_BORROWERS, PRIORITY, f"{RECLAIMS} LowerPriority.")),
         (
             lent(2, **BORROWING),
             "y",
-            (QUOTA, PRIORITY, "ClusterQueue x has borrowWithinCohort: LowerPriority."),
+            (ONLY_BORROWERS, PRIORITY, "ClusterQueue x has borrowWithinCohort: LowerPriority."),
         ),
         (
             lent(4, **policies("Any")),
             "y",
-            (QUOTA, f"{RECLAIMS} Any, so no priority would have protected the job."),
+            (ONLY_BORROWERS, f"{RECLAIMS} Any, so no priority would have protected the job."),
         ),
         (
             queue("x", 8, **policies(within="LowerPriority")),
