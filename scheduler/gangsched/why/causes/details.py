@@ -9,14 +9,16 @@ from gangsched.why.causes.hypernodes import topology_limit
 from gangsched.why.causes.requests import request_hints
 from gangsched.why.causes.shortage import Shortage
 from gangsched.why.evidence.kueue_flavors import flavor_text
+from gangsched.why.evidence.misnamed import misnamed_children
 from gangsched.why.evidence.new_nodes import unlisted_devices
 from gangsched.why.state.nodes import requests_of, total_of
-from gangsched.why.state.queues import borrowers, budget_holders, own_limit, unread_deserved
+from gangsched.why.state.queues import borrowers, budget_holders, impossible_queue, own_limit, unread_deserved
 from gangsched.why.wording import amount, counted, listed
 
 
 def tree(shortage: Shortage) -> Iterator[str]:
     yield _failed_child(shortage)
+    yield from misnamed_children(shortage.cluster, shortage.goal.job)
     if not shortage.attempt.veto and any(pod.group_key != shortage.attempt.group for pod in shortage.crowding()):
         order = shortage.cluster.engine.config.group_scheduling.child_order
         yield (
@@ -40,6 +42,7 @@ def shares(shortage: Shortage) -> Iterator[str]:
     """Lines on the other queues and jobs that hold resources which the job's queue could use."""
     cluster, attempt = shortage.cluster, shortage.attempt
     yield borrowers(cluster, shortage.pod, attempt.limit.resource if attempt.limit else shortage.resource)
+    yield impossible_queue(cluster, shortage.pod)
     yield unread_deserved(cluster, shortage.pod)
     yield from budget_holders(cluster, shortage.goal, attempt)
 

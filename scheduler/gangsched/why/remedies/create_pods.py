@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from gangsched.manifests.reading.names import DNS_SUBDOMAIN
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.documents import NEW_CLAIM_SIZE, claim_manifest, quantity
@@ -85,7 +86,7 @@ def create_claims(cluster: Cluster, _finding: Finding, prover: Prover) -> Iterat
         if not pod.spec.claim_templates and lister(PersistentVolumeClaim).get(f"{pod.namespace}/{name}") is None
     }
     classes = [each for each in lister(StorageClass).all() if each.is_default or each.provisioner] if missing else []
-    if not classes:
+    if not classes or not all(DNS_SUBDOMAIN.accepts(name) for _, name in missing):
         return
     chosen = min(classes, key=lambda each: not each.is_default)
     decoder = prover.engine.fork().decoder

@@ -17,6 +17,7 @@ from gangsched.manifests.reading.marks import missing_for
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched.why.documents import fields_of, quantity
 from gangsched.why.evidence.kueue_flavors import labels_of_kueue
+from gangsched.why.evidence.misnamed import misnamed_members
 from gangsched.why.evidence.schedulers import sign_of_scheduler
 from gangsched.why.model import Change, Remedy, WorkloadEdit
 from gangsched.why.remedies.edits import json_patch
@@ -79,6 +80,8 @@ def lower_minimum(cluster: Cluster, finding: Finding, prover: Prover) -> Iterato
         group = _group_as_given(prover, each.key)
         lacks = jobs.missing(group.key, lambda _: False)
         if finding.cause == "quorum" or group.kind != POD_GROUP:
+            if misnamed_members(cluster, group.key):  # the job would start without a part that its owner has written
+                return
             guess = jobs.missing(group.key, lambda _: True)
         else:
             guess = len(left) or lacks - finding.attempt.placed

@@ -37,7 +37,7 @@ RULES = {reason: rule for rule, reasons in _BY_RULE.items() for reason in reason
 
 
 def is_counted(reason: str) -> bool:
-    """Whether ``Nodes`` computes this Filter reason itself, in more detail.
+    """Whether ``Nodes`` computes this reason of a ``fit`` plugin itself, in more detail.
 
     That holds for the pod's rules on nodes, and for ``Insufficient <resource>``.
     """

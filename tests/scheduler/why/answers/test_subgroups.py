@@ -58,6 +58,29 @@ def test_an_incomplete_subgroup_that_the_minimum_does_not_need_is_no_cause():
     assert diagnosis(node("n"), *parts("aab", 2))[0].startswith("capacity: needs 2 pods of 8 GPUs; 1 fits.")
 
 
+def roles(minimum, fronts, models):
+    """A group that needs one subgroup of each role. Each number is the GPUs of a subgroup's only pod."""
+    policies, pods = [], []
+    for role, sizes in {"front": fronts, "model": models}.items():
+        selection = {"labelSelector": {"matchLabels": {"role": role}}, "matchLabelKeys": ["replica"]}
+        policies.append({"name": role, "subGroupSize": 1, "minSubGroups": 1, **selection})
+        for replica, gpus in enumerate(sizes):
+            pods += volcano_pods("g", gpus, first=len(pods), labels={"role": role, "replica": str(replica)})
+    return [volcano_group("g", minimum, subGroupPolicy=policies), *pods]
+
+
+@pytest.mark.parametrize("minimum", [2, 3])
+def test_spare_pods_do_not_hide_a_subgroup_that_can_never_fit(minimum):
+    too_large = "pod-too-large: pod g-3 needs 16 GPUs; the largest node has 8."
+    assert diagnosis(node("n"), *roles(minimum, fronts=[1, 1, 1], models=[16]))[0] == too_large
+
+
+def test_a_subgroup_that_can_never_fit_is_no_cause_if_another_can_replace_it():
+    full = node("n"), *volcano_pods("old", 8, nodeName="n")
+    summary = diagnosis(*full, *roles(3, fronts=[1, 1, 1], models=[16, 4]))[0]
+    assert summary.startswith("capacity: needs 3 pods with 6 GPUs in all; 0 fit.")
+
+
 def spare(name, cpu=1, **spec):
     return manifest("v1", "Node", name, spec=spec, status={"allocatable": {"cpu": cpu, "pods": 9}})
 

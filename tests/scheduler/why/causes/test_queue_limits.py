@@ -183,9 +183,9 @@ def test_a_limit_of_the_whole_cluster_is_a_matter_of_capacity():
 def test_min_resources_of_the_whole_cluster_are_refused_by_a_guarantee():
     assert of_j(queue("a"), guaranteed("b", 2), *job("j", "a", 4, reserves=8), config=PROPORTION) == [
         "queue: needs 1 pod of 4 GPUs, which the nodes have free, but"
-        f" proportion: queue a would need 0 + 8 {GPU}, above its realCapability limit of 6.",
+        f" proportion: queue a would need 0 + 8 {GPU}, above its realCapability limit of 6."
+        " These amounts are guaranteed to other queues, even when unused: 2 GPUs to queue b.",
         OVERSTATED,
-        "These amounts are guaranteed to other queues, even when unused: 2 GPUs to queue b.",
     ]
 
 
@@ -217,9 +217,8 @@ def test_only_the_admitted_jobs_that_reserve_room_below_the_limit_are_named():
 def test_only_the_guarantees_of_sibling_queues_are_named():
     parents = guaranteed("p", 3, parent="root", capability={GPU: 7}), guaranteed("q", 1, parent="root")
     children = guaranteed("a", 1, parent="p"), guaranteed("b", 2, parent="p"), guaranteed("c", 1, parent="q")
-    assert of_j(*parents, *children, *job("j", "a", 6), config=TREE)[1:] == [
-        "These amounts are guaranteed to other queues, even when unused: 2 GPUs to queue b."
-    ]
+    (summary,) = of_j(*parents, *children, *job("j", "a", 6), config=TREE)
+    assert summary.endswith(". These amounts are guaranteed to other queues, even when unused: 2 GPUs to queue b.")
 
 
 @pytest.mark.parametrize(("plugins", "is_unread"), [("proportion", True), ("capacity", False), ("drf", False)])

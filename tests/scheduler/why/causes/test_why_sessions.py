@@ -43,7 +43,7 @@ def test_a_cpu_capability_of_zero_is_no_limit():
 @pytest.mark.parametrize("config", [DEFAULT, RECLAIM])
 def test_an_unused_guarantee_is_named(config):
     answer = cluster(config, Queue("c", guarantee=amounts(cpu=3)), *job("j", 3)).why("j")
-    assert answer.details == ("These amounts are guaranteed to other queues, even when unused: 3 CPUs to queue c.",)
+    assert answer.summary.endswith("These amounts are guaranteed to other queues, even when unused: 3 CPUs to queue c.")
 
 
 @pytest.mark.parametrize(
