@@ -22,19 +22,27 @@ def whole_job(row: Row, own: OwnColumns) -> WholeJob:
 
     The row's times are in seconds, and those of the ``WholeJob`` are in nanoseconds.
     """
-    queued, lost = own.queued, own.lost_gpu_seconds
     has_failed = row["finished"] is None and row[own.outcome] == "failed"
     is_stopped = row["placed"] is not None and (has_failed or row[own.outcome] == "queued")
-    times = (row[column] for column in ("wait", queued, "completion", "duration"))
-    wait, in_line, completion, duration = (None if time is None else round(time * SECOND) for time in times)
-    created = round(row["created"] * SECOND)
-    lost_time = None if row.get(lost) is None else round(row[lost] * SECOND)
-    of_delay = map(row.get, (own.delay, own.delay_below_full_size, own.delay_redone))
-    delay, below_full_size, redone = (None if time is None else round(time * SECOND) for time in of_delay)
     return WholeJob(
-        *(row["queue"], created, wait, in_line, completion, duration, has_failed, is_stopped, lost_time),
-        *(delay, below_full_size, redone, round((row.get("gpus") or 0) * WHOLE_GPU)),
+        queue=row["queue"],
+        created=round(row["created"] * SECOND),
+        wait=_nanoseconds(row["wait"]),
+        queued=_nanoseconds(row[own.queued]),
+        completion=_nanoseconds(row["completion"]),
+        duration=_nanoseconds(row["duration"]),
+        has_failed=has_failed,
+        is_stopped=is_stopped,
+        lost=_nanoseconds(row.get(own.lost_gpu_seconds)),
+        delay=_nanoseconds(row.get(own.delay)),
+        delay_below_full_size=_nanoseconds(row.get(own.delay_below_full_size)),
+        delay_redone=_nanoseconds(row.get(own.delay_redone)),
+        milli_gpus=round((row.get("gpus") or 0) * WHOLE_GPU),
     )
+
+
+def _nanoseconds(seconds: float | None) -> int | None:
+    return None if seconds is None else round(seconds * SECOND)
 
 
 def of_jobs(jobs: Sequence[WholeJob], metrics: Iterable[Metric] | None = None) -> Row:

@@ -104,21 +104,31 @@ def _tasks(group: PodGroup) -> list[str]:
 def _parts(resource: str, total: int, tasks: Sequence[str]) -> list[str]:
     """Split the ``total`` of one resource among a gang's pods, and return each pod's request as a quantity string.
 
-    ``tasks`` holds each pod's Volcano task name, beginning with the task that has the most pods. The pods normally get
-    equal shares, and the first pods get any remainder.
-
-    GPUs and other extended resources are an exception, because a pod usually requests a power of two, such as 4 or 8.
-    If equal shares are not a power of two, a split among the first task's pods alone is tried. If that gives a power of
-    two, the other pods are assumed to be launchers and get none. For example, 16 GPUs for two workers and one launcher
-    are split as 8, 8 and 0.
+    ``tasks`` holds each pod's Volcano task name, beginning with the task that has the most pods.
     """
     unit, suffix = (UNIT // 1000, "m") if resource == "cpu" else (UNIT, "")
-    amount, sharing = total // unit, len(tasks)
-    if "/" in resource:
-        counts = (sharing, tasks.count(tasks[0]))
-        sharing = next((each for each in counts if amount % each == 0 and (amount // each).bit_count() == 1), sharing)
-    each, rest = divmod(amount, sharing)
-    return [f"{each + (index < rest) if index < sharing else 0}{suffix}" for index in range(len(tasks))]
+    amount = total // unit
+    is_extended = "/" in resource
+    requesting_pods = _pods_with_devices(amount, tasks) if is_extended else len(tasks)
+    per_pod, remainder = divmod(amount, requesting_pods)
+    requests = [per_pod + 1] * remainder + [per_pod] * (requesting_pods - remainder)
+    requests += [0] * (len(tasks) - requesting_pods)
+    return [f"{request}{suffix}" for request in requests]
+
+
+def _pods_with_devices(devices: int, tasks: Sequence[str]) -> int:
+    """Return how many of a gang's first pods share its GPUs or other devices.
+
+    A pod usually requests a power of two. If only a split among the first task's pods gives one, the other pods are
+    taken for launchers. So 16 GPUs for two workers and one launcher are split as 8, 8 and 0.
+    """
+    all_pods, pods_of_first_task = len(tasks), tasks.count(tasks[0])
+    for pods in (all_pods, pods_of_first_task):
+        per_pod, remainder = divmod(devices, pods)
+        is_power_of_two = per_pod.bit_count() == 1
+        if is_power_of_two and not remainder:
+            return pods
+    return all_pods
 
 
 def _pod(of: Raw, suffix: str, labels: Raw, annotations: Raw, spec: Raw) -> Raw:
