@@ -115,3 +115,14 @@ def test_the_counts_that_1_0_has_corrected(tmp_path, events, old_size, figures):
         row[header.index("gpus")] = str(old_size)
         (folder / "groups.csv").write_text(f"{','.join(header)}\n{','.join(row)}\n")
     assert named(read_run(folder).warnings) == (figures and ("0.9.0", figures))
+
+
+@pytest.mark.parametrize(("duration", "figures"), [("99h", "the cost per day"), ("1m", None)])
+def test_a_pool_of_1_3_gets_the_warning_only_if_it_may_have_cost_more_than_its_peak(tmp_path, duration, figures):
+    folder = tmp_path / "run"
+    jobs = [{"submit": submit, "duration": duration, "gpus": 8} for submit in ("0h", "9h")]
+    replay_trace(jobs, pool="0..2x8gpu", price="gpu=1", policy="fifo", out=folder, quiet=True)
+    assert named(read_run(folder).warnings) is None
+    edit(folder / "run.json", lambda run: run.update(gangsched="1.3.0"))
+    edit(folder / "summary.json", lambda summary: summary["definitions"].update(cost_per_day="Another one."))
+    assert named(read_run(folder).warnings) == (figures and ("1.3.0", figures))

@@ -35,6 +35,22 @@ def test_a_pool_pays_for_each_node_from_its_order_and_also_for_the_work_after_th
     assert replay.summary["cost_per_day"] == pytest.approx(12 * (first_stay + last_stay) / HOUR, abs=0.1)
 
 
+HOURLY_JOBS = jobs(*range(0, 8 * HOUR, HOUR), duration=4 * HOUR)
+"""They use four nodes at once, and go on for four hours after the last arrival."""
+
+
+def test_a_pool_costs_no_more_than_its_peak_would_cost_all_the_time():
+    price, peak = 25, 4
+    assert play(HOURLY_JOBS, pool="0..4x8gpu", price={"gpu": price}).summary["cost_per_day"] == 24 * price * peak
+
+
+def test_each_pool_is_limited_by_its_own_peak_and_fixed_nodes_come_on_top():
+    trace = [job | {"gpu_model": model} for job in jobs(0, HOUR, duration=99 * HOUR) for model in "AB"]
+    pools, prices = ["0..9x8gpu,model=A", "0..1x8gpu,model=B"], {"A": 1, "B": 10, "cpu": 100}
+    summary = play(trace, "1xcpu=4", pool=pools, price=prices).summary
+    assert summary["cost_per_day"] == 24 * (2 * prices["A"] + prices["B"] + prices["cpu"])
+
+
 @pytest.mark.parametrize("cluster", [{"nodes": "2x8gpu,model=X"}, {"pool": "2..2x8gpu,model=X"}])
 def test_fixed_nodes_and_a_pool_s_minimum_cost_the_same_however_long_the_last_job_runs(cluster):
     assert play(jobs(0, HOUR, duration=99 * HOUR), price="X=1", **cluster).summary["cost_per_day"] == 48
