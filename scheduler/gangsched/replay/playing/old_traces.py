@@ -26,7 +26,7 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.skipped import skip
 from gangsched.manifests.reading.uncreated import expand_apart
 from gangsched.manifests.workloads.keys import key_of_manifest
-from gangsched.replay.playing.client import Client, exists, missing
+from gangsched.replay.playing.client import Client, missing
 from gangsched.traces.annotations import at, with_valid_time_limit
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import Identity, Manifest, TraceEvent
@@ -188,7 +188,7 @@ class OldTraceClient(Client):
         if self._api.admission.known(obj) is None:
             self._optional.add(identity) if is_optional else self._optional.discard(identity)
         elif event.verb == "add" and is_optional:
-            self._skip(event, exists(identity))
+            self._skip(event, self._made_again(identity, content))
             return False
         elif event.verb == "add" and self._was_spared(identity, content):
             kept = at(

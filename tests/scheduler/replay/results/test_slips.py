@@ -1,10 +1,13 @@
 """A replay names the slip in its input that voids it."""
 
+import re
+
 import pytest
 
-from gangsched import compare
+from gangsched import GangschedError, compare
 from tests.queue_histories import volcano_queue
 from tests.scheduler.replay.noted import DURATION, marked, noted, replayed, row
+from tests.scheduler.replay.playing.test_older_traces import pytorch, volcano_job
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, write
 from tests.scheduler.why.manifests import owned_by
 
@@ -148,6 +151,126 @@ def test_a_missing_parent_holds_no_pod_in_volcanos_sessions(tmp_path, policy, wa
 def test_a_group_that_comes_late_is_not_missing(tmp_path, until):
     events = [*at_start(pod("p", "1", "g")), add(9, group("g", 1))]
     assert not said(replayed(tmp_path, events, until=until), "is missing")
+
+
+# --- no nodes ---------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("policy", [None, "volcano", "kueue"])
+def test_a_replay_without_nodes_says_only_that_and_its_advice_starts_the_job(tmp_path, policy):
+    events = [add(0, [group("g", 1), pod("p", "1", "g", "5s")])]
+    (warning,) = replayed(tmp_path, events, policy=policy).warnings
+    assert warning.startswith("the cluster has no nodes")
+    mended = replayed(tmp_path, events, policy=policy, nodes=warning.rpartition("--nodes ")[2])
+    assert ([job["outcome"] for job in mended.whole_jobs], mended.warnings) == (["succeeded"], [])
+
+
+@pytest.mark.parametrize(
+    ("later", "options"),
+    [
+        ([], {"pool": "0..1xcpu=1"}),
+        ([add(1, node("n")), delete(2, "Node", "n")], {}),
+        ([add(9, node("n"))], {"until": 5}),
+    ],
+    ids=["a pool at zero", "a node that has left", "a node after the cut"],
+)
+def test_a_cluster_that_has_nodes_at_another_time_is_no_slip(tmp_path, later, options):
+    assert not said(replayed(tmp_path, [add(0, pod("large", "9")), *later], **options), "has no nodes")
+
+
+# --- a group that is deleted without its pods -------------------------------------------------------------------------
+
+RUN_TIME, CANCELLED_AT = 100, 10
+GANG = [group("g", 1), pod("p", "4", "g", f"{RUN_TIME}s")]
+TREE = [composite("top", 1), group("g", 1, "top"), GANG[1]]
+CANCEL = delete(CANCELLED_AT, "PodGroup", "g")
+LEFT_BEHIND = "the group is deleted, but"
+
+
+def advised_deletion(time, text):
+    (name,) = re.findall(r'"delete": "(.*?)"', str(text))
+    return {"t": time, "delete": name}
+
+
+@pytest.mark.parametrize(
+    ("objects", "deletion", "policy"),
+    [
+        (GANG, CANCEL, "fifo"),
+        (GANG, CANCEL, "volcano"),
+        (GANG, {"t": CANCELLED_AT, "delete": GANG[0]}, "fifo"),
+        (TREE, delete(CANCELLED_AT, "CompositePodGroup", "top"), "fifo"),
+    ],
+)
+def test_the_pods_of_a_deleted_group_run_on_and_the_advised_deletion_ends_them(tmp_path, objects, deletion, policy):
+    kept = replayed(tmp_path, [*at_start(*objects), deletion], TREES, policy=policy)
+    (warning,) = said(kept, LEFT_BEHIND)
+    assert [each["finished"] for each in kept.pods] == [RUN_TIME]
+    ended = replayed(tmp_path, [*at_start(*objects), advised_deletion(CANCELLED_AT, warning)], TREES, policy=policy)
+    assert ([each["deleted"] for each in ended.pods], ended.warnings) == ([CANCELLED_AT], [])
+
+
+def test_only_the_first_deleted_group_is_named_with_its_line_even_if_its_pods_only_wait(tmp_path):
+    events = [*at_start(*GANG, group("late", 1), pod("q", "9", "late")), delete(5, "PodGroup", "late"), CANCEL]
+    (warning,) = said(replayed(tmp_path, events), LEFT_BEHIND)
+    assert warning.startswith("t.jsonl:7: PodGroup/default/late: ")
+
+
+@pytest.mark.parametrize(
+    ("events", "options"),
+    [
+        ([delete(RUN_TIME + 1, "PodGroup", "g")], {}),
+        ([CANCEL, delete(RUN_TIME + 1, "Pod", "p")], {}),
+        ([CANCEL, add(20, GANG[0])], {}),
+        ([CANCEL, add(20, GANG[0]), delete(RUN_TIME + 1, "PodGroup", "g")], {}),
+        ([CANCEL, delete(20, "Pod", "p"), add(30, pod("p"))], {}),
+        ([CANCEL, delete(50, "Pod", "p")], {"until": 20}),
+        ([CANCEL], {"header": {"recorded": True}}),
+    ],
+    ids=["finished", "pod deleted later", "added again", "added again and finished", "name reused", "cut", "recording"],
+)
+def test_a_deleted_group_that_is_no_slip(tmp_path, events, options):
+    assert not said(replayed(tmp_path, [*at_start(*GANG), *events], **options), LEFT_BEHIND)
+
+
+# --- a job that is added again ----------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "objects",
+    [[pod("p", duration="5s")], GANG, TREE, TREE[::-1], [volcano_job()]],
+    ids=["pod", "gang", "tree", "tree with its pod first", "Volcano Job"],
+)
+def test_the_advice_for_a_finished_job_that_is_added_again_runs_it_twice(tmp_path, objects):
+    next_day = 86_400
+    first, second = at_start(*objects), add(next_day, objects)
+    with pytest.raises(GangschedError, match="already exists") as caught:
+        replayed(tmp_path, [*first, second], TREES)
+    replay = replayed(tmp_path, [*first, advised_deletion(next_day, caught.value), second], TREES)
+    assert [(job["created"], job["outcome"]) for job in replay.whole_jobs] == [
+        (0, "succeeded"),
+        (next_day, "succeeded"),
+    ]
+
+
+def test_the_advice_for_a_running_workload_that_is_added_again_starts_its_second_run(tmp_path):
+    first, second = at_start(pytorch()), add(CANCELLED_AT, pytorch())
+    (warning,) = replayed(tmp_path, [*first, second]).warnings
+    replay = replayed(tmp_path, [*first, advised_deletion(CANCELLED_AT, warning), second])
+    assert ([job["placed"] for job in replay.whole_jobs], replay.warnings) == ([0, CANCELLED_AT], [])
+
+
+def test_groups_that_are_each_others_parents_get_the_error_too(tmp_path):
+    loop = [composite("a", 1, "b"), composite("b", 1, "a")]
+    with pytest.raises(GangschedError, match="already exists"):
+        replayed(tmp_path, [*at_start(*loop), add(5, loop[0])], TREES)
+
+
+@pytest.mark.parametrize("name", ["deadlock.jsonl", "deadlock (1).jsonl"])
+def test_a_trace_named_deadlock_keeps_its_caveats_in_a_comparison(tmp_path, monkeypatch, name):
+    monkeypatch.chdir(tmp_path)
+    write(tmp_path / name, [*at_start(*GANG), CANCEL])
+    (caveat,) = compare(name, policies=["fifo"], processes=1, quiet=True).not_judged
+    assert caveat.startswith(f"{name}:5: ")
 
 
 # --- roles without GPUs, and skipped lines ----------------------------------------------------------------------------
