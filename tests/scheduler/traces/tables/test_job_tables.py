@@ -1,6 +1,7 @@
 """A job table gives the same jobs however it was saved, or a message that names the cause."""
 
 import gzip
+import json
 
 import numpy as np
 import pandas as pd
@@ -264,3 +265,42 @@ def test_a_frame_in_another_json_orient_is_told_which_one_to_use(replay, orient)
 def test_waiting_times_in_the_column_queue_draw_a_warning(replay, capsys, queue, columns, warned):
     replay(f"submit_time,duration,gpu_num,queue\n0,60,1,{queue}\n", columns=columns)
     assert ("if these are waiting times" in capsys.readouterr().err) == warned
+
+
+STARTS_AND_ENDS = "start,end,gpus\n100,7300,8\n700,4300,8\n"
+
+
+@pytest.mark.parametrize(
+    ("columns", "arrivals", "durations", "recorded_wait"),
+    [
+        ("submit=start", [100, 700], [7200, 3600], None),
+        ("submit=start,end=end", [100, 700], [7200, 3600], None),
+        ("submit=start,duration=", [100, 700], [7200, 3600], None),
+        ("submit=start:min", [6000, 42_000], [432_000, 216_000], None),
+        ("submit=end", [4300, 7300], [3600, 7200], None),
+        ("submit=start,start=start", [100, 700], [7200, 3600], 0),
+    ],
+)
+def test_a_column_that_stands_in_for_submit_still_gives_the_duration(
+    replay, columns, arrivals, durations, recorded_wait
+):
+    result = replay(STARTS_AND_ENDS, columns=columns)
+    assert [job["created"] for job in result.jobs] == arrivals
+    assert [job["duration"] for job in result.jobs] == durations
+    assert {job["recorded_wait"] for job in result.jobs} == {recorded_wait}
+    assert "the replay ignores" not in str(result.summary.get("warnings"))
+
+
+@pytest.mark.parametrize("key", ["jobs", "nodes"])
+@pytest.mark.parametrize(("meta", "is_slurms"), [({"seed": 4}, False), ("v1", False), ({"Slurm": {}}, True)])
+def test_json_is_called_slurms_only_if_its_meta_says_so(replay, key, meta, is_slurms):
+    with pytest.raises(GangschedError) as caught:
+        replay(json.dumps({"meta": meta, key: [{"arrival": 0, "duration": 60, "gpus": 1}]}, indent=1))
+    assert ("this JSON is Slurm's" in str(caught.value)) == is_slurms
+
+
+def test_the_advice_for_a_generators_json_replays_its_jobs(replay):
+    document = {"meta": {"seed": 4}, "jobs": [{"arrival": 0, "duration": 60, "gpus": 1}]}
+    with pytest.raises(GangschedError, match='the list under "jobs" holds the jobs, save that list alone'):
+        replay(json.dumps(document))
+    assert [job["finished"] for job in replay(json.dumps(document["jobs"])).jobs] == [60]
