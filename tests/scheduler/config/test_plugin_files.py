@@ -208,6 +208,38 @@ def test_code_that_can_run_only_once_keeps_its_module(top, inside, module, secon
     assert picked(Engine(plugins=plugins)) == "b"
 
 
+def compared_once(top):
+    """Return a plugin whose file and siblings a comparison has run and unloaded."""
+    plugins = version("b", top)
+    Path("b/kit/once.py").write_text("import os; os.mkdir('once')")
+    compare("jobs.csv", "2x8gpu", policies={"own": {"plugins": plugins}}, quiet=True)
+    return plugins
+
+
+@pytest.mark.parametrize(
+    ("top", "file", "edit", "error"),
+    [
+        ("from wanted import NODE", "wanted.py", "NODE = 1 +", "wanted.py"),
+        ("from wanted import NODE", "wanted.py", "RENAMED = 'b'", "cannot import name 'NODE'"),
+        ("from wanted import NODE", "wanted.py", None, "No module named 'wanted'"),
+        ("from indirect import NODE", "wanted.py", "import absent", "No module named 'absent'"),
+        ("from kit import NODE", "kit/deep.py", "NODE = 1 +", "deep.py"),
+        ("from wanted import NODE; import os; os.mkdir('once')", "wanted.py", "NODE = 'cc'", "FileExistsError"),
+    ],
+)
+def test_a_failure_after_an_edit_beside_the_file_is_an_error(top, file, edit, error):
+    plugins = compared_once(top)
+    Path("b", file).unlink() if edit is None else Path("b", file).write_text(edit)
+    with pytest.raises(ConfigurationError, match=error):
+        Engine(plugins=plugins)
+
+
+def test_code_that_can_run_only_once_survives_an_edit_of_a_module_that_it_does_not_import():
+    plugins = compared_once("import kit.once; from wanted import NODE")
+    Path("b/wanted.py").write_text("NODE = 'c'")
+    assert picked(Engine(plugins=plugins)) == "c"
+
+
 def test_a_file_that_fails_does_not_get_the_module_of_another_version():
     top = "import os; os.mkdir('once')"
     Engine(plugins=version("b", top))
