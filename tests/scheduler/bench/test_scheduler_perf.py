@@ -103,6 +103,22 @@ def test_the_command_lists_runs_and_stops_at_the_limit(file):
     assert re.search(r"3 \(stopped\) +~", stopped.stdout)
 
 
+def test_the_command_counts_the_pods_of_a_file_that_still_wait(file):
+    """The case's only node takes 40 of the 47 pods."""
+    config = """\
+- name: Crowded
+  workloadTemplate:
+  - {opcode: createNodes, count: 1}
+  - {opcode: startCollectingMetrics, name: x, namespaces: [a]}
+  - {opcode: createPods, count: 47, namespace: a, skipWaitToCompletion: true}
+  - {opcode: barrier, stageRequirement: Attempted}
+  - {opcode: stopCollectingMetrics}
+  workloads: [{name: Full}]
+"""
+    Path(file).write_text(config)
+    assert " 47 (7 waiting) " in gangsched("bench", "-f", file, "--rounds", "1").stdout
+
+
 def test_an_unsupported_opcode_is_named_and_the_other_cases_run(file):
     Path(file).write_text(CONFIG.replace("createNamespaces", "updateAny"))
     result = gangsched("bench", "-f", file, "--rounds", "1", "-o", "json")
