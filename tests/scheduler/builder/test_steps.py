@@ -3,7 +3,9 @@
 from itertools import pairwise
 
 import pytest
+from attrs import evolve
 
+from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
 from tests.budget import seeds
 from tests.scheduler.builder.scenarios import ask, on_nodes, picture, pictures, preset, random_rows, result, row
 
@@ -119,3 +121,17 @@ def test_drf_follows_the_weights_and_hdrf_the_hierarchy():
         [each["share"] for each in shares[policy]["order"] if each["queue"] == "ads"] for policy in ("drf", "hdrf")
     ]
     assert [each[-1] for each in of_ads] == pytest.approx([4 / 24, 12 / 24])
+
+
+def test_the_walk_takes_a_placement_with_a_colon_in_its_name(monkeypatch):
+    generate = TopologyPlacementGenerator.generate_placements
+
+    def with_colons(*arguments):
+        placements, status = generate(*arguments)
+        return tuple(evolve(each, name=f"rack: {each.name}") for each in placements), status
+
+    monkeypatch.setattr(TopologyPlacementGenerator, "generate_placements", with_colons)
+    nodes = [row("node", "roomy", cpu=30, labels="rack=a"), row("node", "tight", cpu=2, labels="rack=b")]
+    rows = [*nodes, row("group", "g", minimum=2, topology="rack"), row("pods", "p", parent="g", count=2, cpu=1)]
+    _, items = picture(rows, "g takes placement rack: b")
+    assert set(on_nodes(items).values()) == {"tight"}

@@ -13,7 +13,7 @@ from attrs import evolve
 from gangsched import Engine
 from gangsched.engine.model.trace_text import step_lines
 from gangsched_framework.objects import ClusterObject
-from gangsched_framework.status import error
+from gangsched_framework.status import error, unschedulable
 from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pod, pods
 
 
@@ -88,6 +88,23 @@ def test_the_chosen_rack_stands_for_those_like_it() -> None:
     assert "g-0 -> n28, g-1 -> n28" in text
     assert "g: scores of r25, r24, r23 and 23 more are no higher" in text
     assert len(text.splitlines()) == 9
+
+
+def test_a_placement_may_have_a_colon_in_its_name() -> None:
+    nodes = [node("roomy", cpu=30, rack="rack: a"), node("tight", cpu=2, rack="rack: b")]
+    text = printed(nodes, leaf("g", 2, topology="rack"), pods("g", 2))
+    assert "g-0 -> tight, g-1 -> tight" in text
+    assert text.count("g: scores rack: ") == len(nodes)
+
+
+def test_a_post_filters_message_is_cut_only_from_the_end_of_a_pods_message() -> None:
+    class Refuses:
+        def post_filter(self, state, pod, statuses):
+            return None, unschedulable("no")
+
+    text = printed(racks(1, 1), pod("p", cpu=9), plugins=[Refuses], policy="fifo")
+    assert "0/2 nodes" in text
+    assert "0/2 des" not in text
 
 
 def test_only_a_group_that_no_rack_has_reached_is_not_evaluated() -> None:
