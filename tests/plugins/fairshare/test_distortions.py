@@ -45,6 +45,11 @@ def test_proportion_names_a_node_or_a_job_that_takes_a_share_in_vain(objects, te
     assert text not in warnings_of(*FULL, *objects, policy="drf")
 
 
+def test_the_only_advice_for_a_cordoned_node_is_to_leave_it_out():
+    assert warnings_of(*FULL, evolve(SPARE.obj(), unschedulable=True)).endswith("; leave such nodes out")
+    assert not warnings_of(*FULL)
+
+
 def test_nothing_is_named_if_no_share_is_distorted():
     assert not warnings_of(*FULL, SPARE.obj(), FOREIGN.requests(cpu=1).obj())
     assert not warnings_of(*FULL[:3], *gang("a", "a", 16, 1), evolve(SPARE.obj(), unschedulable=True))

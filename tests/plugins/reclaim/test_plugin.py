@@ -36,8 +36,14 @@ def nominated(engine):
     ],
 )
 def test_a_sort_without_shares_is_refused_with_the_fix(options, found):
-    with pytest.raises(GangschedError, match=f"under the queueSort {found}; enable Proportion, Capacity"):
+    with pytest.raises(GangschedError, match=f"under the queueSort {found}; enable Proportion, Capacity") as caught:
         Engine(plugins=["Reclaim"], **options)
+    assert "--plugin" not in str(caught.value)  # in a comparison, it would replace the baseline's sort too
+
+
+@pytest.mark.parametrize("policy", ["proportion", "drf", "hdrf"])
+def test_each_policy_that_the_refusal_names_takes_the_plugin(policy):
+    assert Engine(plugins=["Reclaim"], policy=policy).warnings == []
 
 
 @pytest.mark.parametrize("new", [gang("new", "b", 1, 1), [single("new", "b").obj()]], ids=["gang", "pod"])
