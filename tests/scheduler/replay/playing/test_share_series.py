@@ -72,6 +72,13 @@ def test_integrals_waits_and_jain_are_exact(trace: str) -> None:
     assert set(summary["definitions"]) >= {"queues", "jain_share", "jain_waiting"}
 
 
+def test_a_run_folder_is_written_without_keeping_the_table_of_shares(trace: str, tmp_path: Path) -> None:
+    replay = replay_trace(trace, out=tmp_path / "run", quiet=True)
+    assert "shares" not in vars(replay)
+    _header, *lines = (tmp_path / "run" / "queues.csv").read_text().splitlines()
+    assert len(lines) == len(replay.shares) > 0
+
+
 def test_the_run_folder_holds_the_series(trace: str, tmp_path: Path) -> None:
     assert gangsched("replay", trace, "--out", str(tmp_path / "run")).exit_code == 0
     with (tmp_path / "run" / "queues.csv").open(encoding="utf-8", newline="") as stream:
