@@ -34,7 +34,11 @@ def test_the_answer_is_on_the_first_screen_and_200_queues_are_folded_away(page, 
     page.get_by_text("Every figure").click()
     assert queues.count() == 210
 
+    drawings = page.locator(".full-width svg:visible")
+    assert drawings.first.bounding_box()["width"] == page.locator("h1").bounding_box()["width"]
+
     page.set_viewport_size({"width": 375, "height": 800})
+    assert drawings.count() == page.locator(".full-width:visible").count()
     for picture in page.locator(".panels > *:visible").all():  # none of the opening pictures scrolls sideways
         assert picture.evaluate("each => each.scrollWidth") <= 375
 

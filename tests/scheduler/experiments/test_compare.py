@@ -201,7 +201,7 @@ def test_the_report_of_a_replay_has_the_causes_of_why():
     page = Path("new/r.html").read_text(encoding="utf-8")
     assert f"<td>3m 21s</td><td>100% {cause['cause']}" in page
     assert " ".join(line) in page
-    assert page.count("<svg ") == 8
+    assert page.count("<figure ") == 8
 
 
 def test_the_main_chart_shows_the_causes_and_who_ran_where():

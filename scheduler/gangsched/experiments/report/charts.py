@@ -26,6 +26,8 @@ from gangsched_framework.errors import on_one_line
 
 POINTS = 300
 MOST_JOBS = 30
+WIDE, _NARROW = 9, 5
+"""The widths in inches of a chart that fills the page, and of one that a phone can show."""
 
 Floats = NDArray[np.float64]
 _RowSpan = tuple[int, float, float]
@@ -86,25 +88,30 @@ def as_figure(draw: Callable[..., Figure], *arguments: Any) -> Figure:
     return drawn
 
 
-def waiting_cdf(runs: Sequence[Run], recorded: Sequence[float] = ()) -> Figure:
+def waiting_cdf(runs: Sequence[Run], recorded: Sequence[float] = (), width: float = _NARROW) -> Figure:
     waits = [[job["wait"] for job in run.whole_rows] for run in runs]
-    return _distribution(runs, waits, recorded, "wait", "jobs placed within this wait")
+    return _distribution(runs, waits, recorded, "wait", "jobs placed within this wait", width)
 
 
-def time_in_line_cdf(runs: Sequence[Run], headline: Headline = QUEUED) -> Figure:
+def time_in_line_cdf(runs: Sequence[Run], headline: Headline = QUEUED, width: float = _NARROW) -> Figure:
     """Draw the time queued or the delay. A job that never started is in no part of its curve, as neither has an end."""
     time_of = attrgetter(headline.key)
     times = [
         [None if job.wait is None or time_of(job) is None else time_of(job) / SECOND for job in run.whole_jobs]
         for run in runs
     ]
-    return _distribution(runs, times, (), headline.noun, f"jobs {headline.verb} for at most this time")
+    return _distribution(runs, times, (), headline.noun, f"jobs {headline.verb} for at most this time", width)
 
 
 def _distribution(
-    runs: Sequence[Run], of_jobs: Sequence[Sequence[float | None]], recorded: Sequence[float], across: str, up: str
+    runs: Sequence[Run],
+    of_jobs: Sequence[Sequence[float | None]],
+    recorded: Sequence[float],
+    across: str,
+    up: str,
+    width: float,
 ) -> Figure:
-    figure, (axes,) = _figure(runs, recorded=bool(recorded), width=5, height=2.3)  # narrow enough for a phone
+    figure, (axes,) = _figure(runs, recorded=bool(recorded), width=width, height=2.3)
     known = [np.sort([time for time in each if time is not None]) for each in of_jobs]
     longest = 1.2 * max(each.max(initial=10) for each in (*known, np.array(recorded)))
     times = np.concatenate(([0], np.geomspace(0.1, longest, POINTS)))
@@ -350,7 +357,12 @@ def span_means(spans: Sequence[tuple[float, float, float]], edges: Floats) -> Fl
 
 
 def _figure(
-    runs: Sequence[Run], rows: int = 1, across: int = 1, height: float = 2.7, width: float = 9, recorded: bool = False
+    runs: Sequence[Run],
+    rows: int = 1,
+    across: int = 1,
+    height: float = 2.7,
+    width: float = WIDE,
+    recorded: bool = False,
 ) -> tuple[Figure, list[Any]]:
     """Panels under a legend of the runs. Margins are fixed, because automatic layout draws everything twice."""
     labels = [short(run.name) for run in runs] + ["recorded"] * recorded

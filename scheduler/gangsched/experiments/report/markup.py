@@ -28,13 +28,16 @@ figure svg { width: 100%; min-width: 36rem; height: auto } svg image { image-ren
 .panels { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(var(--least, 19rem), 100%), 1fr));
           gap: .5rem 1.5rem; align-items: start } .panels:has(.effects) { --least: 28rem }
 .panels figure { margin: 0 } .panels figure svg { min-width: 0; max-width: 34rem }
+.full-width figure svg:first-child { max-width: none }
+@media (width > 40rem) { .full-width figure > svg:last-child { display: none } }
+@media (width <= 40rem) { .full-width figure > svg:first-child { display: none } }
 table { border-collapse: collapse; width: 100%; font-size: .9rem; font-variant-numeric: tabular-nums }
 th, td { padding: .15rem .6rem; border-bottom: 1px solid #e2e5ea; text-align: left; vertical-align: top }
 th { border-color: #1c2330 } tr:hover td, pre { background: #f4f6f9 }
 .figures tr > * + * { text-align: right } .figures td + td { white-space: nowrap } .waits td:last-child { width: 50% }
 mark { background: #dcf3e4; color: inherit; font-weight: 700; padding: 0 .3rem; margin: 0 -.3rem }
 .figures td:first-child { white-space: pre-wrap; min-width: 8rem }
-.effects { table-layout: fixed; max-width: 46rem } .effects td, .effects th { padding: 0 .2rem; vertical-align: middle }
+.effects { table-layout: fixed } .effects td, .effects th { padding: 0 .2rem; vertical-align: middle }
 .effects th:first-child { width: 44%; font-size: 1rem } .effects th:last-child { width: 3.9rem }
 .effects td:last-child { text-align: right; white-space: nowrap } .effects tr:nth-child(2) { font-weight: 700 }
 .effects .of-row td:first-child { padding-left: 1rem }
@@ -45,6 +48,7 @@ mark { background: #dcf3e4; color: inherit; font-weight: 700; padding: 0 .3rem; 
 .effects line, .effects circle { stroke: currentColor; stroke-width: 2; fill: currentColor }
 .effects text { fill: currentColor; font-size: 11px; text-anchor: middle; dominant-baseline: central }
 .effects .unclear circle { fill: #fff } .effects .zero { stroke: #1c2330; stroke-width: 1 }
+@media (min-width: 60rem) { .effects:only-child th:first-child { width: 30% } }
 @media (max-width: 30rem) { .effects { font-size: .78rem } }
 mark.worse { background: #fbe0dd } mark.missed { background: #b3261e; color: #fff }
 div.missed { background: #b3261e; padding: .6rem .9rem; margin: 0 0 1rem }
@@ -86,6 +90,14 @@ def figure(title: str, text: str, svg: str) -> str:
 def side_by_side(elements: Iterable[str]) -> str:
     """Put the elements beside each other as far as the screen allows, and the rest below."""
     return f'<div class="panels">{"".join(elements)}</div>'
+
+
+def at_full_width(title: str, *, wide: str, narrow: str) -> str:
+    """Show the ``wide`` drawing of a chart, or on a phone the ``narrow`` one.
+
+    One drawing cannot serve both, because its text grows and shrinks with it.
+    """
+    return f'<div class="panels full-width">{picture(title, wide + narrow)}</div>'
 
 
 def folded(title: str, *elements: str) -> str:

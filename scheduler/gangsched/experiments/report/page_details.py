@@ -11,7 +11,7 @@ from gangsched.experiments.judging.metrics import shown
 from gangsched.experiments.judging.sizes import size_unit
 from gangsched.experiments.report import charts, share_chart
 from gangsched.experiments.report.cause_chart import causes_over_time
-from gangsched.experiments.report.markup import folded, folded_chart, picture, side_by_side, table, tag
+from gangsched.experiments.report.markup import at_full_width, folded, folded_chart, picture, side_by_side, table, tag
 from gangsched.experiments.run import Run
 from gangsched.replay.results.causes.text import LEGEND, cell, present, total_of
 from gangsched.replay.results.tables import Row
@@ -32,10 +32,13 @@ def shares(runs: Sequence[Run], labels: Sequence[str], start: float, end: float)
     text += f" These are the {len(largest)} largest of {len(sizes):,} queues." if len(largest) < len(sizes) else ""
     if lacking := [label for label, own in zip(labels, series.of_runs, strict=True) if not own]:
         text += f" No shares were recorded under {listed(lacking)}."
-    drawn = ({index: label} for index, label in enumerate(labels) if series.of_runs[index])
+    drawn = [{index: label} for index, label in enumerate(labels) if series.of_runs[index]]
     yield tag("h2", title)
     yield tag("p", text)
-    yield side_by_side(picture(title, charts.svg(share_chart.queue_shares, series, each)) for each in drawn)
+    if len(drawn) == 1:
+        yield _alone(title, share_chart.queue_shares, series, drawn[0])
+    else:
+        yield side_by_side(picture(title, charts.svg(share_chart.queue_shares, series, each)) for each in drawn)
 
 
 def distribution(runs: Sequence[Run], headline: Headline) -> Iterator[str]:
@@ -43,7 +46,12 @@ def distribution(runs: Sequence[Run], headline: Headline) -> Iterator[str]:
     text = f"The sooner a curve rises, the less jobs are {headline.verb}."
     yield tag("h2", title)
     yield tag("p", f"{text} The time includes waits after an eviction or a failure.")
-    yield side_by_side([picture(title, charts.svg(charts.time_in_line_cdf, runs, headline))])
+    yield _alone(title, charts.time_in_line_cdf, runs, headline)
+
+
+def _alone(title: str, draw: Callable[..., Any], *arguments: object) -> str:
+    """Return a chart that has a row to itself. ``draw`` is narrow by default, and takes a width after ``arguments``."""
+    return at_full_width(title, wide=charts.svg(draw, *arguments, charts.WIDE), narrow=charts.svg(draw, *arguments))
 
 
 def details(
@@ -57,7 +65,7 @@ def details(
         tag(
             "p", "This is the wait for the first start. A curve that stays below 100 % has jobs that were never placed."
         ),
-        side_by_side([picture("Waiting time", charts.svg(charts.waiting_cdf, runs, recorded))]),
+        _alone("Waiting time", charts.waiting_cdf, runs, recorded),
     )
     yield folded_chart(
         "Waiting by gang size",

@@ -101,12 +101,12 @@ def _ends_of_samples(run: Run) -> dict[float, float]:
     return result
 
 
-def queue_shares(shares: ChartSeries, titles: Mapping[int, str]) -> Figure:
+def queue_shares(shares: ChartSeries, titles: Mapping[int, str], width: float | None = None) -> Figure:
     """Draw a row for each queue, and a column for each run in ``titles``, which has them by their index.
 
     A queue has the same scale under all runs, also under those that another figure shows.
     """
-    width, height = _WIDTH * len(titles), _ABOVE + _PANEL * len(shares.queues) + _BELOW
+    width, height = width or _WIDTH * len(titles), _ABOVE + _PANEL * len(shares.queues) + _BELOW
     figure, (unit, seconds) = Chart((width, height)), time_unit(shares.edges[-1])
     figure.subplots_adjust(_LEFT / width, _BELOW / height, 1 - 0.1 / width, 1 - _ABOVE / height, 0.13, 0.45)
     grid, times = figure.subplots(len(shares.queues), len(titles), squeeze=False), shares.edges / seconds

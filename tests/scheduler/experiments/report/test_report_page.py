@@ -11,6 +11,7 @@ from attrs import evolve
 
 from gangsched import GangschedError, compare
 from gangsched.experiments.comparison import Comparison
+from gangsched.experiments.judging.headline import QUEUED
 from gangsched.experiments.judging.metrics import DEFINITIONS
 from gangsched.experiments.report import charts, page, page_details
 from gangsched.experiments.report.effect_chart import effect_chart, mark_of
@@ -204,6 +205,13 @@ def test_the_shares_say_if_queues_are_left_out(count, ending, monkeypatch):
     monkeypatch.setattr(charts, "svg", lambda *_: "")
     own = run("a", shares=shares_of(GPU), queues={name: queue(1) for name in "abcdefg"[:count]})
     assert lines_of(page_details.shares([own], ["a"], 0, 1))[1].endswith(ending)
+
+
+def test_a_chart_that_has_a_row_to_itself_is_drawn_for_the_whole_page_and_for_a_phone(monkeypatch):
+    monkeypatch.setattr(charts, "svg", lambda draw, *arguments: f"[{draw(*arguments).get_figwidth():g} inches]")
+    own = run("a", job("x", 0, 0, 100), end=100, shares=shares_of(GPU), queues={"a": queue(1), "b": queue(1)})
+    assert lines_of(page_details.shares([own], ["a"], 0, 100))[-1] == "[9 inches][3.6 inches]"
+    assert lines_of(page_details.distribution([own], QUEUED))[-1] == "[9 inches][5 inches]"
 
 
 @pytest.mark.parametrize("known", [dict(shares=shares_of(GPU)), dict(queues={"a": queue(1)})])
