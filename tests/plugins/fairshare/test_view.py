@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import Engine
+from gangsched_framework.reclaim import Entitlement
 from gangsched_framework.testing import make_node, make_pods, make_queue
 
 
@@ -16,6 +17,44 @@ def test_under_hdrf_a_queue_is_overused_by_what_the_hierarchy_gives_it(pod_slots
     engine.run()
     found = [(each.allocated["pods"], each.deserved["pods"], each.overused) for each in engine.shares().queues[:2]]
     assert found == [(6, pod_slots * 3 / 4, is_overused), (2, pod_slots / 4, is_overused)]
+
+
+class QuarterEach:
+    """Each queue deserves a quarter of the CPUs."""
+
+    has_deserved_amounts = True
+
+    def __init__(self, args, handle):
+        self.accounts = handle.accounts
+
+    def tenant_key(self, tenant):
+        return (tenant.holds("cpu"),)
+
+    def entitlements(self, tenant):
+        cpu, *others = self.accounts.total
+        return [Entitlement(tenant.queue, tenant.allocated, [cpu / 4, *[0] * len(others)])]
+
+
+def test_under_a_users_sort_a_queue_is_overused_by_what_that_sort_gives_it():
+    engine = Engine(plugins=[QuarterEach])
+    engine.apply(make_node("n").capacity(cpu=8, pods=110).obj())
+    for name, pods in (("a", 9), ("b", 1)):
+        engine.apply(make_queue(name).obj(), make_pods(pods, name).requests(cpu=1).in_queue(name).obj())
+    engine.run()
+    found = [(each.allocated["cpu"], each.deserved["cpu"], each.overused) for each in engine.shares().queues[:2]]
+    assert found == [(7, 2, True), (1, 2, False)]
+
+
+def test_under_hdrf_the_tree_reports_what_a_department_holds():
+    engine = Engine(policy="hdrf")
+    engine.apply(make_node("n").capacity(gpu=8, pods=110).obj())
+    for name, running in (("a", 1), ("b", 5)):
+        engine.apply(make_queue(name).hierarchy(f"root/lab/{name}", "1/1/1").obj())
+        engine.apply(make_pods(running, name).requests(gpu=1).in_queue(name).node("n").obj())
+        engine.apply(make_pods(1, f"large-{name}").requests(gpu=8).in_queue(name).obj())
+    engine.run()
+    (lab,) = engine.shares().tree.children
+    assert (lab.allocated["nvidia.com/gpu"], lab.share) == (6, 6 / 8)
 
 
 @pytest.mark.parametrize(("has_hierarchy", "deserved"), [(False, [2, 6]), (True, [4, 4])])
