@@ -163,6 +163,83 @@ def test_he10_a_department_is_taken_for_its_poorest_times_the_number_of_children
     assert of(paper.node("root/eng")) == (amounts("10c"), 0.1, False)
 
 
+# --- what a queue sees in mode paper ----------------------------------------------------------------------------------
+
+WHOLE = amounts("64c", "64G", gpu=64)
+"""Each task below takes 1/64 of one resource, so that all shares are exact."""
+
+
+def seen_by(path: str, *jobs: TreeJob, mode: Mode = "paper") -> list[float]:
+    """The share per weight of each level in the key of the queue at ``path``, in tasks."""
+    return [share * 64 for _, share in path_key(SharedTree(WHOLE, list(jobs), mode).tree, path.split("/"))]
+
+
+def team(path: str, task: Amounts, running: int, *, waiting: int = 1, weights: str = "1/1/1") -> TreeJob:
+    return TreeJob(f"{path} {task} {running}", f"root/{path}", f"1/{weights}", task, running + waiting, running)
+
+
+def test_a_queues_own_share_is_that_of_the_plain_sum_of_its_jobs() -> None:
+    assert seen_by("a", team("a", GPU, 1), team("a", GPU, 7)) == [8]
+
+
+def test_a_queue_sees_its_departments_whole_use_of_what_it_waits_for_most() -> None:
+    jobs = team("x/a", GPU, 2), team("x/b", GPU, 20)
+    assert seen_by("x/a", *jobs) == [22, 2]
+    assert seen_by("x/a", *jobs, team("x/c", CPU, 40)) == [22, 2]
+    assert seen_by("x/a", *jobs, mode="upstream") == [4, 2]
+
+
+def test_of_other_resources_a_queue_sees_richer_siblings_at_its_own_share_and_poorer_ones_as_they_are() -> None:
+    assert seen_by("x/a", team("x/a", GPU, 4), team("x/rich", CPU, 32), team("x/poor", CPU, 3)) == [4 + 3, 4]
+
+
+def test_a_queue_sees_the_largest_of_the_scaled_resources() -> None:
+    jobs = team("x/a", GPU, 4), team("x/b", CPU, 8), team("x/c", CPU, 8), team("x/d", MEM, 32)
+    assert seen_by("x/a", *jobs) == [4 + 4, 4]
+
+
+def test_siblings_are_scaled_to_the_same_share_per_weight() -> None:
+    jobs = team("x/a", GPU, 4, weights="2/2"), team("x/b", CPU, 32, weights="2/8")
+    assert seen_by("x/a", *jobs) == [2 * 8 / 2, 2]
+
+
+def test_a_sibling_that_wants_nothing_more_is_scaled_too() -> None:
+    assert seen_by("x/a", team("x/a", GPU, 0), team("x/b", CPU, 32, waiting=0)) == [0, 0]
+
+
+def test_the_share_that_a_queue_sees_at_one_level_limits_the_children_of_the_next() -> None:
+    jobs = team("x/y/a", GPU, 2), team("x/y/b", GPU, 6), team("x/c", CPU, 32), team("x/d", CPU, 16)
+    assert seen_by("x/y/a", *jobs) == [8 + 8, 8, 2]
+
+
+def test_a_blocked_queue_sees_plain_sums() -> None:
+    assert seen_by("x/a", team("x/a", GPU, 2, waiting=0), team("x/b", CPU, 32)) == [32, 2]
+
+
+@pytest.mark.parametrize("waiting_cpus", [0, 9])
+def test_a_queue_sees_no_exhausted_resource_even_if_it_waits_for_it(waiting_cpus: int) -> None:
+    jobs = team("x/a", GPU, 2), team("x/a", CPU, 0, waiting=waiting_cpus), team("x/b", CPU, 32), team("x/c", CPU, 32)
+    assert seen_by("x/a", *jobs) == [2, 2]
+
+
+@pytest.mark.parametrize(("waiting_cpus", "department"), [(3, 32), (4, 16), (5, 16)])
+def test_a_queue_waits_most_for_the_dominant_resource_of_what_it_lacks(waiting_cpus: int, department: int) -> None:
+    """What it holds does not count, and of two equal resources the first does."""
+    own = team("x/a", GPU, 8, waiting=4), team("x/a", CPU, 0, waiting=waiting_cpus)
+    assert seen_by("x/a", *own, team("x/b", GPU, 24)) == [department, 8]
+
+
+def test_what_a_queue_waits_for_is_measured_as_a_part_of_the_cluster() -> None:
+    own = team("x/a", GPU, 0, waiting=2), team("x/a", MEM, 0, waiting=1), team("x/a", amounts(pods=1), 0, waiting=0)
+    assert seen_by("x/a", *own, team("x/b", GPU, 24)) == [24, 0]
+
+
+def test_siblings_of_equal_share_that_wait_for_different_resources_see_different_shares() -> None:
+    jobs = [team("x/a", GPU, 0), team("x/b", MEM, 0), team("x/c", GPU, 8), team("x/d", CPU, 32)]
+    tree = SharedTree(WHOLE, jobs, "paper").tree
+    assert [path_key(tree, ("x", name))[0] for name in "ab"] == [(False, 8 / 64), (False, 0)]
+
+
 # --- saturation -----------------------------------------------------------------------------------------------
 
 
@@ -364,7 +441,10 @@ def test_every_step_gives_what_building_anew_gives(
         elif action == "remove" and name in jobs:
             del jobs[name]
             tree.remove_job(name)
-        assert shown(tree) == shown(anew(jobs, total, mode))
+        fresh = anew(jobs, total, mode)
+        assert shown(tree) == shown(fresh)
+        for path in (path.split("/")[1:] for path in PATHS):
+            assert path_key(tree, path) == path_key(fresh, path)
 
 
 @given(st.dictionaries(st.integers(0, 7).map("j{}".format), st.tuples(AMOUNT, AMOUNT)))
