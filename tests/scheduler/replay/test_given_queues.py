@@ -383,8 +383,13 @@ def test_the_quotas_keep_within_their_bounds_and_add_up_to_the_cluster():
             Queue(name, weight=draw(1, 9), guarantee={GPU: least * UNIT}, capability={GPU: most * UNIT})
             for name, (least, most) in bounds.items()
         ]
-        quotas = {each.name: each.quotas["default", GPU] for each in queues_by_weight(queues, nodes)}
-        assert sum(each.nominal for each in quotas.values()) == min(64, sum(most for _, most in bounds.values()))
+        cohort, cluster_queues = queues_by_weight(queues, nodes)
+        quotas = {each.name: each.quotas["default", GPU] for each in cluster_queues}
+        of_queues = sum(each.nominal for each in quotas.values())
+        left_over = cohort.quotas["default", GPU].nominal if ("default", GPU) in cohort.quotas else 0
+        all_capabilities = sum(most for _, most in bounds.values())
+        assert of_queues + left_over == 64 or (of_queues, left_over) == (all_capabilities, 0)
+        assert left_over < len(queues)
         for name, quota in quotas.items():
             kept = 0 if quota.lending_limit is None else quota.nominal - quota.lending_limit
             assert kept <= quota.nominal

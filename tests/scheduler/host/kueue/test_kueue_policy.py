@@ -63,9 +63,10 @@ def gpus(n):
 @pytest.mark.parametrize(
     ("a", "b", "c", "quotas"),
     [
-        ({}, {}, {}, [(4,), (3,), (3,)]),
-        ({}, {"weight": 2}, {"weight": 4}, [(1,), (3,), (6,)]),
-        ({"weight": 0}, {"weight": 0}, {"weight": 0}, [(1,), (1,), (1,)]),
+        ({}, {}, {}, [(3,), (3,), (3,), (1,)]),
+        ({}, {"weight": 2}, {"weight": 4}, [(1,), (2,), (5,), (2,)]),
+        ({"weight": 0}, {"weight": 0}, {"weight": 0}, [(0,), (0,), (0,), (10,)]),
+        (*[{"capability": gpus(2)}] * 3, [(2, 0), (2, 0), (2, 0)]),
         ({"capability": gpus(2)}, {"capability": gpus(9)}, {}, [(2, 0), (4, 5), (4,)]),
         ({"capability": gpus(0)}, {}, {}, [(0, 0), (5,), (5,)]),
         ({"guarantee": gpus(6)}, {"guarantee": gpus(1)}, {}, [(6, 0), (2, 1), (2,)]),
@@ -76,11 +77,21 @@ def gpus(n):
     ],
 )
 def test_the_quota_is_the_share_within_its_bounds_and_the_limits_are_the_distance_to_them(a, b, c, quotas):
-    """Each tuple has the nominalQuota, and the borrowingLimit and lendingLimit that are set."""
+    """Each tuple has the nominalQuota, and the borrowingLimit and lendingLimit that are set.
+
+    A fourth tuple is the Cohort's, which owns what the whole parts leave over.
+    """
     queues = [Queue("c", **c), Queue("b", **b), Queue("a", **a)]
     made = objects_by_weight(queues, [make_node("n").capacity(**{GPU: 10}).obj()])
     written = (each["spec"]["resourceGroups"][0]["flavors"][0]["resources"][0] for each in made[1::2])
     assert [tuple(each.values())[1:] for each in written] == quotas
+
+
+def test_any_queue_may_borrow_what_the_equal_quotas_leave_over():
+    engine = engine_with(node(gpus=8), *map(volcano_queue, "abc"), policy="kueue")
+    engine.apply(make_pod("all").requests(gpu=8).in_queue("c").obj())
+    engine.run_ready()
+    assert list(engine.bindings) == ["default/all"]
 
 
 def test_the_objects_that_a_queue_becomes():

@@ -7,7 +7,7 @@ import yaml
 
 from gangsched import Engine, GangschedError, replay_trace
 from gangsched.host.kueue.by_weight import objects_by_weight, queues_by_weight
-from gangsched.manifests.kueue.objects import read_cluster_queue
+from gangsched.manifests.kueue.objects import read_cluster_queue, read_cohort
 from gangsched_framework.objects import Queue
 from gangsched_framework.quantity import UNIT
 from tests.kueue_manifests import (
@@ -334,9 +334,9 @@ def test_the_queues_by_weight_are_those_that_config_view_prints():
     queues = [Queue("x", weight=2), Queue("y", **limits), Queue("z", weight=0, state="Closed")]
     nodes = [view.node for view in hall().cluster.nodes.values()]
     printed = [each for each in objects_by_weight(queues, nodes) if each["kind"] == "ClusterQueue"]
-    assert queues_by_weight(queues, nodes) == [
-        read_cluster_queue(each["metadata"]["name"], each["spec"]) for each in printed
-    ]
+    cohort, cluster_queues = queues_by_weight(queues, nodes)
+    assert cohort == read_cohort("cluster", objects_by_weight(queues, nodes)[-1]["spec"])
+    assert cluster_queues == [read_cluster_queue(each["metadata"]["name"], each["spec"]) for each in printed]
 
 
 # --- Kueue 0.20 -------------------------------------------------------------------------------------------------------
