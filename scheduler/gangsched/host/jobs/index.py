@@ -15,6 +15,7 @@ from gangsched.host.jobs.owners import node_of_daemon, top_owner_key
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from gangsched.manifests.workloads.keys import VOLCANO_JOB, owner_key, workload_key
 from gangsched.manifests.workloads.registry import WorkloadKinds
+from gangsched_framework.infos import NO_ENTITY
 from gangsched_framework.job_rules import queue_of, session_priority
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.volcano.tiers import VOLCANO
@@ -57,6 +58,11 @@ class JobIndex:
         if pod.group_key is None or self.in_sessions(pod):
             return pod.group_key
         return self._forest.root(pod.group_key) or pod.group_key
+
+    def has_root(self, pod: Pod) -> bool:
+        """Whether the member's root group exists, and every group on the way to it."""
+        root = pod.group_key if self.in_sessions(pod) else self._forest.roots.get(pod.group_key or NO_ENTITY)
+        return root is not None and self._forest.group(root) is not None
 
     def name_of(self, pod: Pod) -> str:
         """``kind/namespace/name`` of the root group, or else of the workload, or else of the pod."""

@@ -25,6 +25,7 @@ from gangsched.host.kueue.by_weight import levels_of, sharing_queues
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.checks import Checks
 from gangsched.host.kueue.cycle import run_cycle
+from gangsched.host.kueue.early_pods import EarlyPods
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress
 from gangsched.host.kueue.members import Members
 from gangsched.host.kueue.pod_sets import POD_GROUP_COUNT, replaces_deleted_pods
@@ -70,6 +71,7 @@ class Kueue(Gate):
         self._named_queues: dict[str, None] = {}
         self._named_levels: dict[str, None] = {}  # the node labels that jobs have asked for, if it places every job
         self._gone: dict[str, None] = {}
+        self._early = EarlyPods(api.jobs)
         self._readiness = Readiness(self._core, context, self.members.workloads)
         self._admissions = 0
         self._evictions: Counter[str] = Counter()  # how often each Workload was evicted in the current `reconcile`
@@ -200,12 +202,31 @@ class Kueue(Gate):
             self.catalog.shares_by_weight and isinstance(obj, Node | objects.Queue)
         ):
             self._is_stale = True
+        elif self._early.numbers and isinstance(obj, Group):
+            self._take_early_pods(obj)
         if self.queues.placing:
             if isinstance(obj, Node):
                 self._is_stale |= bool(self._named_levels)  # the nodes give the order of the levels
                 self._topology.node_changed(obj, is_deleted=obj.name not in self._core.world.nodes)
             elif isinstance(obj, Pod):
                 self._topology.pod_changed(obj.key, may_free_room=bool(obj.node_name))
+
+    def _take_early_pods(self, group: Group) -> None:
+        """Put the pods that have waited for this group in their Workload. Warn of those that could not wait."""
+        too_late: dict[Workload, str] = {}
+        for pod in self._early.take_completed_by(group):
+            if pod.key in self.members.of_pod:
+                too_late[self.members.of_pod[pod.key][0]] = self._api.jobs.scheduler_queue_of(pod)
+            elif pod.node_name:
+                self._take(pod)
+            else:
+                self._api.submit_again(pod)
+        for workload, queue in too_late.items():
+            if workload.local_queue != queue:
+                self._context.tell(
+                    f"{group.key} came after its pods were running, so Kueue counts them in the queue "
+                    f"{printable(workload.local_queue)} instead of {printable(queue)}; add the group before its pods"
+                )
 
     def deleted(self, obj: ClusterObject) -> None:
         self.applied(obj)
@@ -228,14 +249,27 @@ class Kueue(Gate):
             self.pod_gone(pod.key)
             return pod
         self._end_workload_of_replaced_replica(pod)
-        if pod.key not in self.members.of_pod:
-            if self._core.pod(pod.key) is not None or (joined := self.members.join(pod)) is None:
-                return pod
-            if self.catalog.shares_by_weight and joined.local_queue not in self._named_queues:
-                self._named_queues[joined.local_queue] = None
-                self._is_stale = True
-        elif not has_server_uid(pod) and self.members.follow_edit(pod):
-            self.queues.wake_line_of(self.members.of_pod[pod.key][0])
+        if pod.key in self.members.of_pod:
+            if not has_server_uid(pod) and self.members.follow_edit(pod):
+                self.queues.wake_line_of(self.members.of_pod[pod.key][0])
+            return self._as_member(pod)
+        if self._core.pod(pod.key) is not None and pod.key not in self._early.numbers:
+            return pod
+        if self.members.awaits_group(pod):
+            self._early.add(pod)
+            return pod
+        return self._take(pod)
+
+    def _take(self, pod: Pod) -> Pod:
+        """Put the pod in its Workload, if Kueue manages it."""
+        if (joined := self.members.join(pod)) is None:
+            return pod
+        if self.catalog.shares_by_weight and joined.local_queue not in self._named_queues:
+            self._named_queues[joined.local_queue] = None
+            self._is_stale = True
+        return self._as_member(pod)
+
+    def _as_member(self, pod: Pod) -> Pod:
         workload, pod_set = self.members.of_pod[pod.key]
         if self.options.places_every_job and pod_set.topology is not None:
             self._name_levels(pod_set.topology.levels)
@@ -274,6 +308,7 @@ class Kueue(Gate):
         """
         if key in self.members.of_pod:
             self._gone[key] = None
+        self._early.forget(key)
         if self.queues.placing:
             self._topology.pod_changed(key, may_free_room=True)
 
@@ -354,6 +389,8 @@ class Kueue(Gate):
     # --- reconcile ----------------------------------------------------------------------------------------------------
 
     def reconcile(self) -> None:
+        for pod in self._early.take_running() if self._early.numbers else ():
+            self._take(pod)
         if self._api.workloads.with_ended_pods:
             return  # a Job is about to start its next completion, and must keep its quota
         self._evictions.clear()
@@ -567,6 +604,7 @@ class Kueue(Gate):
             "named_levels": self._named_levels.copy(),
             "options": asdict(self.options),
             "gone": self._gone.copy(),
+            "early": self._early.numbers.copy(),
             "starting": [workload.key for workload in self._readiness.starting],
             "admissions": self._admissions,
             "preempted": self.preempted.copy(),
@@ -585,6 +623,7 @@ class Kueue(Gate):
         workloads = self.members.workloads
         self.elsewhere, self._named_queues, self._gone = state["elsewhere"], state["named_queues"], state["gone"]
         self._named_levels, self.preempted = state.get("named_levels", {}), state.get("preempted", {})
+        self._early.numbers = state.get("early", {})
         self._readiness.restore(state["starting"])
         self._admissions, self._lacks_topologies = state["admissions"], state.get("lacks_topologies", True)
         if "options" in state:

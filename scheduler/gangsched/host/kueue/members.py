@@ -87,6 +87,12 @@ class Members:
     def _manages_every_job(self) -> bool:
         return self.catalog.options.manages_every_job
 
+    def awaits_group(self, pod: Pod) -> bool:
+        """Whether the pod's Workload, queue and priority come from a group that does not exist yet."""
+        if pod.group_key is None or not self._manages_every_job or self._jobs.has_root(pod):
+            return False
+        return self._dumped_workload_of(pod) is None and self._queued_owner(pod, self._owners(pod)) is None
+
     def join(self, pod: Pod) -> Workload | None:
         """Put a new pod in its Workload, if Kueue manages it."""
         workload = self._dumped_workload_of(pod) or self._workload_of(pod)
