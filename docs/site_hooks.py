@@ -96,6 +96,7 @@ _INTERNAL = (
         "requires_equal_priority",
         "beside_the_point",
         "entry_rank",
+        "stamp",
         "titles",
         "titled",
         "seed_warnings",

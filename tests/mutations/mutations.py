@@ -116,8 +116,8 @@ MUTATIONS: tuple[Mutation, ...] = (
     _queue(
         "scheduling_queue",
         "a failed member keeps its timestamp",
-        "            raise _queued_already(info)\n        info.timestamp = self.clock.time\n\n",
-        "            raise _queued_already(info)\n\n",
+        "            raise _queued_already(info)\n        info.timestamp = self.clock.time\n",
+        "            raise _queued_already(info)\n",
     ),
     _queue(
         "waiting",
@@ -1146,9 +1146,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         " and len(self._members[group]) == 1",
         "",
     ),
-    _product(
-        "whatif/other_config", "with_config drops the retry option", "own.policy, own.retry,", "own.policy, None,"
-    ),
+    _product("whatif/other_config", "with_config drops the retry option", "retry=own.retry,", "retry=None,"),
     _product(
         "whatif/other_config",
         "with_config drops the retry option of an old checkpoint",

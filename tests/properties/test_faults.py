@@ -55,7 +55,7 @@ class Story:
 
     def __init__(self, seed, scheduler):
         self.draw, self.options = Random(seed), {"policy": "kueue"} if scheduler == "kueue" else {}
-        self.engine = Engine(finish_by_duration=True, **self.options)
+        self.engine = Engine(finish_by_duration=True, job_order="arrival", **self.options)
         self.binds, self.calls = binds_of(self.engine), Counter()
         queues = [kueue_manifests.flavor(), *kueue_manifests.queue("team", 16)] if scheduler == "kueue" else []
         manifests = [*(node(f"n{number}", labels=POOL) for number in range(NODES)), *queues]

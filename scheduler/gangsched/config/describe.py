@@ -60,7 +60,7 @@ class Description:
 def describe(config: SchedulerConfig, registry: Registry) -> Description:
     """The configuration, for people and as data."""
     settings = [
-        Setting(name, value, config.origins[name])
+        Setting(name, value, config.origins.get(name, "default"))  # an older checkpoint lacks the newer settings
         for name, value in (
             ("parallelism", config.parallelism),
             ("percentageOfNodesToScore", config.percentage_of_nodes_to_score),
@@ -68,6 +68,7 @@ def describe(config: SchedulerConfig, registry: Registry) -> Description:
             ("podInitialBackoffSeconds", config.initial_backoff // SECOND),
             ("podMaxBackoffSeconds", config.max_backoff // SECOND),
             ("nodeOrder", config.node_order),
+            ("jobOrder", config.job_order),
             *([("retry", config.retry)] if "retry" in config.origins else []),
         )
     ]

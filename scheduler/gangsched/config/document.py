@@ -22,6 +22,7 @@ from gangsched_framework.durations import timedelta_as_text
 from gangsched_framework.errors import InputError
 from gangsched_framework.profile import POINTS
 from gangsched_framework.registry import Registry
+from gangsched_framework.ties import JobOrder
 
 GROUP = "kubescheduler.config.k8s.io"
 API_VERSION = f"{GROUP}/v1"
@@ -50,6 +51,7 @@ _DOCUMENT = Fields(
         "profiles": ListOf(_PROFILE),
         SECTION: GROUP_SCHEDULING,  # ours (docs/reference/configuration.md)
         "nodeOrder": OneOf(get_args(NodeOrder)),  # ours
+        "jobOrder": OneOf(get_args(JobOrder)),  # ours
         "retry": OneOf(get_args(Retry)),  # ours (docs/reference/policies.md)
         "extenders": ListOf(FreeMap()),
         # Valid fields that do not affect decisions. They are read and ignored.
@@ -126,6 +128,7 @@ class Document:
     node_order: NodeOrder | None = None
     retry: Retry | None = None
     extenders: Sequence[Mapping[str, Any]] = ()
+    job_order: JobOrder | None = None
 
 
 def read_document(content: object, source: Source, registry: Registry, *, allow_extenders: bool = False) -> Document:
@@ -141,8 +144,16 @@ def read_document(content: object, source: Source, registry: Registry, *, allow_
         _profile(item, ("profiles", index), source, registry) for index, item in enumerate(values.get("profiles", ()))
     )
     settings = {key: value for key, value in values.items() if isinstance(_DOCUMENT.fields[key], Int)}
-    order, retry = values.get("nodeOrder"), values.get("retry")
-    return Document(source, settings, profiles, values.get(SECTION, {}), order, retry, extenders)
+    return Document(
+        source=source,
+        settings=settings,
+        profiles=profiles,
+        group_scheduling=values.get(SECTION, {}),
+        node_order=values.get("nodeOrder"),
+        retry=values.get("retry"),
+        extenders=extenders,
+        job_order=values.get("jobOrder"),
+    )
 
 
 def parse_document(source: Source) -> object:

@@ -18,6 +18,7 @@ from gangsched.config.extenders import without_extenders
 from gangsched.config.fair_share import is_dynamic, with_fair_share
 from gangsched.config.gates import FeatureGates
 from gangsched.config.group_scheduling import SECTION, chosen, fields_of
+from gangsched.config.job_order import with_job_order
 from gangsched.config.missing_pre_points import missing_pre_points
 from gangsched.config.model import NodeOrder, SchedulerConfig
 from gangsched.config.plugin_loading import plugin_registry
@@ -37,6 +38,7 @@ from gangsched_framework.errors import ConfigurationError, InputError, did_you_m
 from gangsched_framework.plain import plain_document
 from gangsched_framework.profile import PluginRef, Profile
 from gangsched_framework.registry import Registry
+from gangsched_framework.ties import JobOrder
 from gangsched_plugins import names
 from gangsched_plugins.default_registry import default_registry
 
@@ -52,6 +54,7 @@ def default_config(
     *,
     dynamic_resources: bool = True,
     node_order: NodeOrder | None = None,
+    job_order: JobOrder | None = None,
 ) -> SchedulerConfig:
     """Return the default configuration: one profile, ``default-scheduler``, with the default plugins.
 
@@ -62,7 +65,8 @@ def default_config(
     left_out = () if dynamic_resources else (Entry(names.DYNAMIC_RESOURCES),)
     profile = WrittenProfile((), DEFAULT_SCHEDULER_NAME, plugins={"multiPoint": PluginSet(disabled=left_out)})
     document = Document(Source(_GIVEN), {}, (profile,))
-    return _Builder(document, FeatureGates(gates), registry or default_registry()).config(node_order)
+    config = _Builder(document, FeatureGates(gates), registry or default_registry()).config(node_order)
+    return with_job_order(config, job_order)
 
 
 def load_config(
@@ -71,6 +75,7 @@ def load_config(
     registry: Registry | None = None,
     *,
     node_order: NodeOrder | None = None,
+    job_order: JobOrder | None = None,
     skip_extenders: bool = False,
 ) -> SchedulerConfig:
     """Read a KubeSchedulerConfiguration v1 from a YAML or JSON file, or from a mapping.
@@ -110,7 +115,7 @@ def load_config(
             f"{kueue[0].name}: {name}: the field is not modelled, so it has no effect here"
             for name in settings.not_modelled
         )
-    return evolve(config, warnings=(*config.warnings, *warnings))
+    return evolve(with_job_order(config, job_order), warnings=(*config.warnings, *warnings))
 
 
 def _kube_config(
@@ -181,6 +186,7 @@ class _Builder:
             self._origins[key] = self._origin((key,)) if key in document.settings else "default"
         written_order = self._origin(("nodeOrder",)) if document.node_order else "default"
         self._origins["nodeOrder"] = "option" if node_order else written_order
+        self._origins["jobOrder"] = self._origin(("jobOrder",)) if document.job_order else "default"
         if document.retry:
             self._origins["retry"] = self._origin(("retry",))
         groups = chosen(document.group_scheduling, GroupScheduling())
@@ -198,6 +204,7 @@ class _Builder:
             percentage_of_nodes_to_score=settings["percentageOfNodesToScore"],
             percentage_of_placements_to_score=settings["percentageOfPlacementsToScore"],
             node_order=node_order or document.node_order or "name",
+            job_order=document.job_order or "name",
             group_scheduling=groups,
             retry=document.retry or "backoff",
             origins=self._origins,

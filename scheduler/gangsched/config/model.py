@@ -13,6 +13,7 @@ from gangsched.documents.kueue_configuration import KueueConfig
 from gangsched.engine.model.settings import Evaluation, GroupScheduling, Retry, Settings
 from gangsched_framework.profile import Profile
 from gangsched_framework.registry import Registry
+from gangsched_framework.ties import JobOrder
 from gangsched_framework.volcano.tiers import VolcanoConfig
 
 NodeOrder = Literal["name", "upstream"]
@@ -35,12 +36,19 @@ class Overrides:
     retry: str | None = None
     group_scheduling: Values = field(factory=dict)
     plugin_args: tuple[str, ...] = ()
+    job_order: JobOrder | None = None
 
     def then(self, later: Overrides) -> Overrides:
         """Return these options, overridden by the ``later`` ones."""
         choices = {**self.group_scheduling, **later.group_scheduling}
         arguments = self.plugin_args + later.plugin_args
-        return Overrides(later.policy or self.policy, later.retry or self.retry, choices, arguments)
+        return Overrides(
+            policy=later.policy or self.policy,
+            retry=later.retry or self.retry,
+            group_scheduling=choices,
+            plugin_args=arguments,
+            job_order=later.job_order or self.job_order,
+        )
 
 
 @frozen
@@ -80,6 +88,7 @@ class SchedulerConfig:
     kueue_places: bool = False
     overrides: Overrides | None = field(default=None, eq=False, repr=False)
     """The options that an engine has laid over the configuration, or None if no engine has."""
+    job_order: JobOrder = "name"
 
     def settings(self, **changes: Any) -> Settings:
         """Return the settings of a ``Scheduler`` with this configuration, with ``changes`` such as ``tracing=True``."""
@@ -87,6 +96,7 @@ class SchedulerConfig:
             self.initial_backoff,
             self.max_backoff,
             node_order=self.node_order,
+            job_order=self.job_order,
             groups=self.group_scheduling,
             retry=self.retry,
         )

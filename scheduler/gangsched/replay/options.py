@@ -362,6 +362,8 @@ class ReplayOptions:
     """
     feature_gates: str | Mapping[str, bool] | None = field(default=None, metadata=row(SCHEDULING, "assignments"))
     node_order: Literal["name", "upstream"] | None = None
+    job_order: Literal["name", "arrival"] | None = None
+    """Unlike an ``Engine``, a replay takes ``arrival`` unless this option or the configuration says otherwise."""
     group_scheduling: Values | None = field(default=None, metadata=row(SCHEDULING, "assignments"))
     tracing: bool = field(default=False, metadata=row(CHECKING, "switch", flag="--trace", recorded=False))
     logging: bool = field(default=False, metadata=row(CHECKING, "switch", flag="--verbose", recorded=False))
@@ -567,6 +569,7 @@ class ReplayKeywords(TypedDict, total=False):
     plugin_args: PluginArguments
     feature_gates: str | Mapping[str, bool] | None
     node_order: Literal["name", "upstream"] | None
+    job_order: Literal["name", "arrival"] | None
     group_scheduling: Values | None
     tracing: bool
     logging: bool

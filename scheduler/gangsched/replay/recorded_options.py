@@ -32,6 +32,8 @@ def recorded(options: ReplayOptions, trace: str, evicted: Fate) -> dict[str, Any
     if options.pool is not None:
         pools = options.pool if isinstance(options.pool, list | tuple) else [options.pool]
         further["pool"] = [*map(path_of, pools)]
+    if options.job_order is not None:  # it has no flag, and so no row
+        further["job_order"] = options.job_order
     if options.at:
         further["at"] = at_as_flags(options.at)
     return always | further

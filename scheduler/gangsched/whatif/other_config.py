@@ -5,6 +5,7 @@ from __future__ import annotations
 from gangsched.config import SchedulerConfig, load_config
 from gangsched.config.effective import GivenConfig, effective_config
 from gangsched.config.group_scheduling import SECTION, fields_of
+from gangsched.config.job_order import with_default_of
 from gangsched.config.model import Overrides
 from gangsched.config.plugin_arguments import argument_texts
 from gangsched.config.policies import KUEUE, KUEUE_TOPOLOGY
@@ -35,6 +36,9 @@ def under_config(engine: Simulator, state: State, config: SchedulerConfig, reade
     core.jump(engine.now)
     core.speeds = engine.core.speeds
     world = engine.core.world
+    ties = core.world.forest.ties
+    ties.has_dump = world.forest.ties.has_dump
+    ties.restore_state(world.forest.ties.export_state(), world.jobs_by_arrival())
     for obj in world.all_objects():
         core.add(obj)
     core.world.gpu_times.restore_state(world.gpu_times.export_state())
@@ -72,7 +76,17 @@ def with_same_options(engine: Simulator, given: GivenConfig) -> SchedulerConfig:
     if given is not None and not isinstance(given, SchedulerConfig):
         given = load_config(given, old.gates, registry, skip_extenders=True)
     own = old.overrides or _overrides_in_origins(old)
-    return effective_config(given, registry, own.policy, own.retry, old.gates, own.group_scheduling, own.plugin_args)
+    new = effective_config(
+        given,
+        registry,
+        policy=own.policy,
+        retry=own.retry,
+        feature_gates=old.gates,
+        group_scheduling=own.group_scheduling,
+        plugin_args=own.plugin_args,
+        job_order=own.job_order,
+    )
+    return with_default_of(old, new)
 
 
 def _overrides_in_origins(old: SchedulerConfig) -> Overrides:

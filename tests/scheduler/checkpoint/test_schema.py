@@ -70,8 +70,8 @@ def test_a_key_that_nobody_reads_is_refused(path, tmp_path):
 def test_the_engine_writes_every_key_that_the_schema_accepts():
     def compare(state, keys):
         if isinstance(keys, dict) and state is not None:
-            assert set(state) == set(keys)
-            for key in keys:
+            assert set(state) == set(keys) - {"entry_order"}  # only earlier releases write that
+            for key in state:
                 compare(state[key], keys[key])
 
     with_everything = evolve(Engine(policy="volcano").config, queues_in_kueue=True)

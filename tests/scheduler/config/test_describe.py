@@ -48,6 +48,7 @@ def test_settings(view: Description) -> None:
         ("podInitialBackoffSeconds", 1, "default"),
         ("podMaxBackoffSeconds", 20, "scheduler.yaml:3"),
         ("nodeOrder", "upstream", "option"),
+        ("jobOrder", "name", "default"),
         ("groupScheduling.evaluation", "greedy", "default"),
         ("groupScheduling.childOrder", "hardest", "scheduler.yaml:5"),
         ("groupScheduling.preCheck", True, "default"),

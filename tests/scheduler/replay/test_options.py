@@ -75,7 +75,7 @@ EXAMPLES = {
 }
 """A value for the flag of each option that can change a result. None if the flag takes no value."""
 CHANGE_NO_RESULT = {"tracing", "logging", "idle", "check", "full_engine", "causes", "out", "quiet"}
-WITHOUT_FLAG = {"trace", "node_order", "on_note", "on_progress", "on_start", "on_instant"}
+WITHOUT_FLAG = {"trace", "node_order", "job_order", "on_note", "on_progress", "on_start", "on_instant"}
 
 
 def test_a_run_folder_and_the_report_repeat_every_option(jobs, tmp_path, monkeypatch):

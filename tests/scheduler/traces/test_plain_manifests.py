@@ -56,11 +56,12 @@ def bare(name):
 
 @pytest.mark.parametrize("make", [bare, lambda name: job(name, seconds=100)])
 @pytest.mark.parametrize("policy", ["kube", "volcano"])
-def test_ties_follow_the_order_of_the_file_but_not_that_of_an_event_trace(make, policy):
+def test_ties_follow_the_order_of_the_file_or_the_trace_unless_sessions_meet_a_trace(make, policy):
     jobs = list(map(make, "cdab"))
     assert waits(replay_trace(jobs, "1x8gpu", policy=policy)) == {"c": 0, "d": 100, "a": 200, "b": 300}
     events = [{"gangsched_trace": 1}, {"t": 0, "add": jobs}]
-    assert waits(replay_trace(events, "1x8gpu", policy=policy)) == {"a": 0, "b": 100, "c": 200, "d": 300}
+    order = "abcd" if policy == "volcano" else "cdab"
+    assert waits(replay_trace(events, "1x8gpu", policy=policy)) == dict(zip(order, (0, 100, 200, 300), strict=True))
 
 
 @pytest.mark.parametrize("idle", [True, False])

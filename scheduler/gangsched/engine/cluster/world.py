@@ -6,12 +6,11 @@ host's ``decide`` and ``submit``, changes to the node table are held back, and t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from typing import Any
 
 from attrs import define, field
 
-from gangsched.engine.cluster.entry_order import EntryOrder
 from gangsched.engine.cluster.gpu_times import GpuTimes
 from gangsched.engine.cluster.nominator import Nominator
 from gangsched_framework.accounting.accounts import Accounts
@@ -34,7 +33,7 @@ from gangsched_framework.objects import (
 )
 from gangsched_framework.runtime.key_watch import WatchedClock
 from gangsched_framework.saved_state import State
-from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS, Forest
 from gangsched_framework.state.node_order import zone_of
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.state.object_store import ObjectStore
@@ -81,10 +80,6 @@ class World:
     nominator: Nominator = field(init=False)
     clock: Clock = field(factory=WatchedClock, kw_only=True)
     gpu_times: GpuTimes = field(init=False)
-    has_dump: bool = field(default=False, init=False)
-    """Whether the host has read jobs from a real cluster, to which a user may add others."""
-    entry_order: EntryOrder | None = field(default=None, init=False)
-    """If the host sets it, PrioritySort and Volcano's sessions break ties by it."""
     job_progress: Callable[[EntityKey], JobProgress | None] = field(default=lambda _: None, init=False)
     """``Handle.job_progress``. A host that has a clock sets it."""
     on_pod_left: list[Callable[[str], object]] = field(factory=list)
@@ -210,6 +205,8 @@ class World:
             return False
         if pod.group_key is not None:
             self.forest.add_pod(pod)
+        elif self.forest.ties.by_arrival:
+            self.forest.ties.enter(pod.entity_key)
         if self.accounts is not None:
             self.accounts.add(pod)
             if pod.node_name:
@@ -278,6 +275,8 @@ class World:
         node_name = self._assumed.pop(pod.key, "") or ("" if known is None else known.node_name)
         if node_name:
             self._leave(pod, node_name)
+        if pod.group_key is None and self.forest.ties.by_arrival:
+            self.forest.ties.leave(pod.entity_key)  # only now, because those who hear of its leaving may ask its rank
         if self.accounts is not None:
             self.accounts.drop(pod.key)
 
@@ -422,6 +421,7 @@ class World:
             "table": self.table.export_state(),
             "forest": self.forest.export_state(),
             "succeeded": tuple(self.forest.succeeded.values()),
+            "ties": self.forest.ties.export_state(),
             "gpu_times": self.gpu_times.export_state(),
             "nominations": self.nominator.export_state(),
             "accounts": None if self.accounts is None else self.accounts.export_state(),
@@ -441,6 +441,7 @@ class World:
         self.forest.restore_state(state["forest"])
         for pod in state.get("succeeded", ()):
             self.forest.add_succeeded(pod)
+        self.forest.ties.restore_state(state.get("ties", {}), self.jobs_by_arrival())
         self.gpu_times.restore_state(state.get("gpu_times", {}))
         self.nominator.restore_state(state["nominations"])
         if self.accounts is not None:
@@ -448,6 +449,16 @@ class World:
             self.accounts.restore_past_use(state["accounts"] or {})
         self.version += 1
         self.listed += 1
+
+    def jobs_by_arrival(self) -> Iterator[EntityKey]:
+        """The lone pods and the groups, in the order of their oldest pods. Groups without a pod come last."""
+        for pod in self.pods.values():
+            if pod.group_key is None:
+                yield pod.entity_key
+            elif self.forest.pods(pod.group_key):
+                yield pod.group_key
+                yield from (group.key for group in self.forest.climb(pod.group_key, MAX_PARENT_LINKS + 1))
+        yield from (group.key for group in self.forest.groups())
 
     def all_objects(self) -> list[ClusterObject]:
         """Every object, in an order in which another core can take them. The pods come last."""

@@ -7,6 +7,7 @@ from typing import Literal
 from attrs import frozen
 
 from gangsched_framework.durations import SECOND as SECOND
+from gangsched_framework.ties import JobOrder
 
 BASE_GATES = {
     "GenericWorkload": True,
@@ -55,6 +56,7 @@ class Settings:
 
     Attributes:
         node_order: ``name``, or ``upstream`` for kube-scheduler's zone-interleaved order.
+        job_order: ``name``, or ``arrival`` to break ties between jobs by the order in which they came.
         tracing: Keep the steps of each cycle in its report.
         oracle: Switch every accelerator off, and run the plain algorithm.
         memo: False evaluates every attempt afresh.
@@ -78,3 +80,4 @@ class Settings:
     scan: bool = True
     slot_counts: bool = True
     lane_tree: bool = True
+    job_order: JobOrder = "name"

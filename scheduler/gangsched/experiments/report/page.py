@@ -9,6 +9,7 @@ import os
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from importlib.util import find_spec
+from typing import get_args
 
 from attrs import evolve, frozen
 
@@ -28,6 +29,7 @@ from gangsched.replay.options import DEFAULTS, ROWS, flag_of
 from gangsched.replay.recorded_options import at_as_flags
 from gangsched.replay.results.causes.model import MEANINGS
 from gangsched.replay.run import File
+from gangsched_framework.ties import JobOrder
 
 _FEW_ROWS, _FEW_WARNINGS = 6, 2
 _FLAGS = (*(name for name, option in ROWS.items() if option.recorded), "causes")
@@ -250,6 +252,8 @@ def replay_command(options: Options) -> str:
             is_table = getattr(each, "ndim", 0) > 0  # comparing a DataFrame or an array gives no single answer
             if is_table or (each is not False and each not in (None, "", [], _DEFAULTS.get(name))):
                 words += [flag] if each is True else [flag, _word(each)]
+    if (job_order := options.get("job_order")) in get_args(JobOrder):  # it has no flag
+        return f"{shlex.join(words)}  # with jobOrder: {job_order} in the configuration"
     return shlex.join(words)
 
 

@@ -78,7 +78,7 @@ class Victims:
         self.count = 0
         self.effects = EvictionEffects(workloads)
         self._leaving: dict[str, tuple[Pod, EntityKey]] = {}  # by pod key: the victim and its preemptor
-        self._gone: dict[str, None] = {}
+        self._gone: dict[str, int] = {}  # each with the rank that its job had
         self._suspended: dict[str, str] = {}  # the uid of each victim whose job is suspended
         self._reactions = Reactions(workloads, self._pods_of)
         self._timeouts: dict[str, _Timeout] = {}  # by pod key
@@ -109,7 +109,8 @@ class Victims:
     def note_left(self, key: str) -> None:
         """Note that a pod has left its node. It need not be a victim."""
         if key in self._leaving:
-            self._gone[key] = None
+            victim, _ = self._leaving[key]
+            self._gone.setdefault(key, self._jobs.core.world.forest.ties.rank(victim))
 
     def forget(self, key: str) -> None:
         """The pod must not come back: it has ended, or its job is deleted."""
@@ -139,8 +140,11 @@ class Victims:
         return bool(self._gone or self._timeouts)
 
     def take_gone(self) -> Iterator[tuple[Pod, EntityKey]]:
-        """Yield the victims that have left their nodes, sorted by name, each with its preemptor."""
-        for key in sorted(self._gone):
+        """Yield the victims that have left their nodes, each with its preemptor.
+
+        Their replacements arrive in this order, so it is that of the jobs' ranks, and only then that of the names.
+        """
+        for key in sorted(self._gone, key=lambda key: (self._gone[key], key)):
             if key in self._gone:  # an earlier victim's restart may have removed it
                 victim = self._leaving[key]
                 self.forget(key)
@@ -448,7 +452,8 @@ class Victims:
         counts = state["evictions"].items()
         self._reactions.used = {key: {RETRIES: used} if isinstance(used, int) else used for key, used in counts}
         self._timeouts = {key: _Timeout(*fields) for key, fields in state.get("timeouts", {}).items()}
-        self._leaving, self._gone = dict(state["leaving"]), dict(state["gone"])
+        self._leaving = dict(state["leaving"])
+        self._gone = {key: rank or 0 for key, rank in state["gone"].items()}  # 1.3.0 and earlier stored no ranks
         self._suspended, self.jobs_may_fail = dict(state.get("suspended", {})), state.get("jobs_may_fail", True)
 
 

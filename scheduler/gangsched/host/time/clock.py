@@ -458,7 +458,9 @@ class Clock:
         return (work := self._works.get(key)) is not None and work.end == time
 
     def take_due(self) -> list[Departure]:
-        """Remove and return the departures that are due now, sorted by pod name.
+        """Remove and return the departures that are due now, sorted by their jobs' ranks and then by pod name.
+
+        A Job creates its next pod when one ends, so this order is also one of arrivals.
 
         A victim whose work ends at the same time as its grace period counts as succeeded.
         """
@@ -470,8 +472,12 @@ class Clock:
                 continue
             departures.append(self.take(key))
         if len(departures) > 1:
-            departures.sort(key=lambda each: (each.keys[0], each.victim_uid))
+            departures.sort(key=lambda each: (self._rank_of(each.keys[0]), each.keys[0], each.victim_uid))
         return departures
+
+    def _rank_of(self, key: str) -> int:
+        pod = self._core.pod(key)
+        return 0 if pod is None else self._forest.ties.rank(pod)
 
     def take(self, key: str) -> Departure:
         """Remove the work of this root group or pod, whether or not it is due, and return its departure."""

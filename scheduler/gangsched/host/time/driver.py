@@ -328,7 +328,7 @@ class Driver:
         if not core._runs_skippable_retries or core.queue.next_due() is None:
             return False
         # A tree whose pods a controller takes away is not tried again, so it would keep an earlier attempt's messages.
-        may_lose_pods = api.workloads.applied or api.kueue is not None or core.world.has_dump
+        may_lose_pods = api.workloads.applied or api.kueue is not None or core.world.forest.ties.has_dump
         # Stop between two flushes. At a whole second, a resumed tree would be in activeQ before the instant's events.
         end = time // SECOND * SECOND - 1
         with core._as_if_idle():

@@ -1,0 +1,144 @@
+"""Decides between jobs, members and victims whose times are equal.
+
+A real scheduler does one thing after another, and its clock moves in between. Ours does many things at one instant. If
+nothing else recorded their order, names would decide what time decides in a cluster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any, Literal
+
+from attrs import define, field
+
+from gangsched_framework.infos import QueuedPodInfo, QueueingParams
+from gangsched_framework.objects import EntityKey, Group, Pod
+from gangsched_framework.saved_state import State
+from gangsched_framework.uids import is_server_uid
+
+if TYPE_CHECKING:
+    from gangsched_framework.waiting_job import Job
+
+JobOrder = Literal["name", "arrival"]
+"""The setting ``jobOrder``: what decides between jobs that arrive at one instant, and between equal victims."""
+
+# These are above every rank, so a key of a job that has not failed needs no item for a stamp. It then still compares
+# with the keys that the checkpoints of earlier releases hold.
+_ADDED_TO_DUMP = 1 << 60
+_FAILED_POD = 1 << 61
+_FAILED_TREE = 1 << 62
+
+
+@define(eq=False)
+class Ties:
+    """Numbers what happens in one scheduler. There are three series, and a name decides only what they leave open.
+
+    - Each pod that enters the queue gets a *sequence* number. It is the last resort under ``retry: on-release``.
+    - A failed attempt gets a *stamp*, so that the failures of one instant keep the order in which they were tried.
+    - Under ``jobOrder: arrival``, each job that enters the cluster gets a *rank*, and keeps it until it is deleted.
+    """
+
+    by_arrival: bool = False
+    in_sessions: bool = False
+    """Whether ranks also count in Volcano's sessions. They do only for plain manifests, which have no times at all."""
+    has_dump: bool = False
+    """Whether the host has read jobs from a real cluster, to which a user may add others."""
+    clock_stands_still: bool = False
+    """Whether failures get no stamps. The recordings of the real scheduler were made with such a clock."""
+    last_sequence: int = 0
+    last_stamp: int = 0
+    """Skipped retries use up other numbers than real ones. So only the order of stamps counts, and no view has them."""
+    ranks: dict[EntityKey, int] = field(factory=dict)
+    _last_rank: int = 0
+
+    # --- what happens -------------------------------------------------------------------------------------------------
+
+    def enter(self, job: EntityKey) -> None:
+        """Give the next rank to a lone pod or a group, unless it has one. A member's arrival counts for its group."""
+        if self.by_arrival and job not in self.ranks:
+            self._last_rank += 1
+            self.ranks[job] = self._last_rank
+
+    def leave(self, job: EntityKey) -> None:
+        """Forget a lone pod or a group of which nothing is left. A later job of its name is a new arrival."""
+        self.ranks.pop(job, None)
+
+    def next_sequence(self) -> int:
+        self.last_sequence += 1
+        return self.last_sequence
+
+    def entity_failed(self, entity: QueueingParams) -> None:
+        """Stamp a lone pod or a tree whose failure has just been counted.
+
+        A tree keeps the stamp of its first failure in a row. Only its timer brings it back, and of two trees of one
+        size the younger never has the longer timer, so new stamps would give the same order. Skipped retries rely on
+        this.
+        """
+        if isinstance(entity, QueuedPodInfo) or entity.unschedulable_count == 1 or entity.consecutive_errors:
+            self._stamp(entity)
+
+    def member_failed(self, member: QueuedPodInfo) -> None:
+        """Stamp a member at its first failure. Members are tried in the order of their stamps, so one is enough."""
+        if not member.stamp:
+            self._stamp(member)
+
+    def _stamp(self, record: QueueingParams) -> None:
+        if not self.clock_stands_still:
+            self.last_stamp += 1
+            record.stamp = self.last_stamp
+
+    # --- who goes first -----------------------------------------------------------------------------------------------
+
+    def rank(self, obj: Pod | Group) -> int:
+        """Return the rank of the group, or of the pod's job. All ranks are 0 under ``jobOrder: name``."""
+        if not self.by_arrival:
+            return 0
+        job = (obj.group_key or obj.entity_key) if isinstance(obj, Pod) else obj.key
+        return self.ranks.get(job, 0)
+
+    def session_rank(self, obj: Pod | Group) -> int:
+        """Return the rank for a Volcano session. The real Volcano orders the jobs of one second by name."""
+        return self.rank(obj) if self.in_sessions else 0
+
+    def in_queue(self, entity: QueueingParams) -> tuple[int, ...]:
+        """Return the sort key among the waiting entities that have one priority and one timestamp.
+
+        New jobs go first. Of these, a dump's jobs go before those that a user has added, because they have waited in
+        the real queue. Failed pods follow, and failed trees are last: a release wakes a real pod at once, but a tree
+        waits for the next flush.
+        """
+        if entity.stamp:
+            return _FAILED_POD if isinstance(entity, QueuedPodInfo) else _FAILED_TREE, entity.stamp
+        is_added = self.has_dump and _is_added_to_dump(entity)
+        if self.by_arrival:
+            return (self.rank(entity.source) + (_ADDED_TO_DUMP if is_added else 0),)
+        return (1,) if is_added else ()
+
+    def then_by_rank(self, job_key: Callable[[Job], tuple[Any, ...]]) -> Callable[[Job], tuple[Any, ...]]:
+        """Return a fair sort's key for jobs, with their ranks as the last item."""
+        if not self.by_arrival:
+            return job_key
+        return lambda job: (*job_key(job), self.rank(job.source))
+
+    # --- fork and checkpoint ------------------------------------------------------------------------------------------
+
+    def export_state(self) -> State:
+        return {"in_sessions": self.in_sessions, "last_stamp": self.last_stamp, "ranks": self.ranks.copy()}
+
+    def restore_state(self, state: State, jobs: Iterable[EntityKey]) -> None:
+        """Take over a state. If it was saved under ``jobOrder: name``, the present ``jobs`` get ranks in this order."""
+        self.in_sessions = state.get("in_sessions", False)
+        self.last_stamp = state.get("last_stamp", 0)
+        if not self.by_arrival:
+            return
+        self.ranks = dict(state.get("ranks", {}))
+        self._last_rank = max(self.ranks.values(), default=0)
+        if not self.ranks:
+            for job in jobs:
+                self.enter(job)
+
+
+def _is_added_to_dump(entity: QueueingParams) -> bool:
+    """Whether the job's pods are the simulation's own: no server gave them a uid, and they are newer than the dump."""
+    first = next(iter(entity.members()), None)
+    return first is not None and not is_server_uid(first.pod.uid) and first.pod.creation_timestamp >= 0

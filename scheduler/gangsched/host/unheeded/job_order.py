@@ -1,0 +1,40 @@
+"""Says which parts of a scheduler ignore a stated ``jobOrder``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from gangsched.config.model import SchedulerConfig
+from gangsched_framework.framework import Framework
+from gangsched_plugins import names
+
+_SORTS_BY_ARRIVAL = (names.ARRIVAL_SORT, names.DURATION_SORT)
+
+
+def ignored_by_profile(config: SchedulerConfig, profile: Framework) -> Iterator[str]:
+    """Yield a warning if the profile's waiting jobs, or its victims, break their ties by another rule."""
+    sort = profile.profile.points["queueSort"][0].name
+    does_not_order = f"jobOrder: {config.job_order} does not order the waiting jobs"
+    if config.job_order == "name":
+        if sort in _SORTS_BY_ARRIVAL:
+            yield f"{does_not_order}, because {sort} breaks ties by arrival"
+        elif config.retry == "on-release":
+            yield f"{does_not_order}, because retry: on-release breaks ties by arrival"
+    elif config.retry == "backoff" and profile.fair_order is None:
+        if sort not in (names.PRIORITY_SORT, *_SORTS_BY_ARRIVAL):
+            yield (
+                f"{does_not_order}, because names break the ties of {sort}; "
+                "end its sort_key with job.sequence, or use retry: on-release"
+            )
+    if profile.reclaim is not None:
+        yield f"jobOrder: {config.job_order} does not choose between Reclaim's victims, which have their own order"
+
+
+def ignored_by_sessions(config: SchedulerConfig) -> Iterator[str]:
+    if config.job_order == "arrival":
+        yield "jobOrder: arrival does not apply to Volcano's sessions, which order the jobs of one second by name"
+
+
+def ignored_by_kueue(config: SchedulerConfig) -> Iterator[str]:
+    if config.job_order == "name":
+        yield "jobOrder: name does not apply to Kueue, which admits the jobs of one instant in the order of arrival"

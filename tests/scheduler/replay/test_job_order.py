@@ -1,0 +1,166 @@
+"""``jobOrder`` by each route: a replay's default, what keeps the setting, and what says that it ignores it."""
+
+import json
+
+import pytest
+
+from gangsched import Engine, compare, engine_at, load_config, replay_trace
+from gangsched.checkpoint.file import read_checkpoint, write_checkpoint
+from gangsched.experiments.report.page import replay_command
+from tests.scheduler.cli.command import gangsched
+from tests.scheduler.replay.noted import noted, row
+from tests.scheduler.replay.traces import HEADER, add, node, pod, write
+
+CONFIG = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+BY_NAME = CONFIG | {"jobOrder": "name"}
+NODE = node("n", cpu="4")
+PODS = [pod(name, cpu="4", duration="100s") for name in "cab"]
+BURST = [HEADER, add(0, NODE), *(add(10, each) for each in PODS)]
+
+
+def starts(replay):
+    return "".join(row["pod"][-1] for row in sorted(replay.pods, key=lambda row: row["bound"]))
+
+
+def started_by(whatif):
+    return [effect["job"][-1] for effect in whatif.document()["starts"]]
+
+
+def first_start(engine):
+    engine.run_ready()
+    return [key[-1] for key in engine.bindings]
+
+
+@pytest.mark.parametrize(
+    "options, expected",
+    [
+        ({}, "cab"),
+        ({"policy": "drf", "retry": "backoff"}, "cab"),
+        ({"job_order": "name"}, "abc"),
+        ({"config": BY_NAME}, "abc"),
+        ({"config": load_config(CONFIG, job_order="name")}, "abc"),
+        ({"config": load_config(CONFIG)}, "cab"),
+        ({"config": BY_NAME, "job_order": "arrival"}, "cab"),
+    ],
+)
+@pytest.mark.parametrize("trace", [BURST, [NODE, *PODS]], ids=["events", "manifests"])
+def test_a_replay_keeps_the_order_of_its_trace_unless_it_is_told_otherwise(trace, options, expected):
+    replay = noted(trace, **options)
+    assert starts(replay) == expected
+    assert replay.warnings == []
+
+
+def test_jobs_whose_pods_end_together_start_their_next_pods_in_the_order_of_the_file():
+    def job(name):
+        template = pod("", cpu="2", duration="100s", restartPolicy="Never")
+        spec = {"completions": 2, "template": {"metadata": {"annotations": template["metadata"]["annotations"]}}}
+        spec["template"]["spec"] = template["spec"]
+        return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": spec}
+
+    takes_half = pod("urgent", cpu="2", duration="100s", priority=10, preemptionPolicy="Never")
+    replay = noted([HEADER, add(0, NODE), add(0, job("z")), add(0, job("a")), add(50, takes_half)])
+    assert {row["pod"].split("/")[1][0]: row["bound"] for row in replay.pods} == {"z": 100, "u": 100, "a": 200}
+
+
+def test_sessions_go_by_name_in_an_event_trace_and_by_the_file_in_plain_manifests():
+    assert starts(noted(BURST, policy="volcano")) == "abc"
+    assert starts(noted([NODE, *PODS], policy="volcano")) == "cab"
+
+
+@pytest.mark.parametrize("job_order, first", [(None, "c"), ("name", "a")])
+def test_the_engine_of_a_moment_keeps_the_replays_order(job_order, first):
+    engine = engine_at([HEADER, add(0, NODE)], 5, job_order=job_order)
+    assert started_by(engine.whatif(add=PODS, with_config=CONFIG)) == [first]
+    engine.apply(PODS)
+    assert first_start(engine) == [first]
+    assert engine.warnings == []
+
+
+def test_another_configuration_may_choose_arrival_for_the_jobs_that_wait():
+    engine = Engine()
+    engine.apply(PODS)
+    outcome = engine.whatif(add=NODE, with_config=CONFIG | {"jobOrder": "arrival"})
+    assert started_by(outcome) == ["c"]
+
+
+def test_an_earlier_checkpoint_of_plain_manifests_keeps_the_order_of_the_file(tmp_path):
+    engine = Engine(policy="volcano")
+    engine.apply([each | {"spec": each["spec"] | {"schedulerName": "volcano"}} for each in PODS])
+    engine.save(tmp_path / "new")
+    with read_checkpoint(tmp_path / "new") as state:
+        del state["core"]["world"]["ties"]
+        state["lifecycle"]["entry_order"] = {f"pod/default/{name}": rank for rank, name in enumerate("cab")}
+        write_checkpoint(tmp_path / "old", state)
+    loaded = Engine.load(tmp_path / "old").fork()
+    loaded.apply(NODE)
+    assert first_start(loaded) == ["c"]
+
+
+@pytest.mark.parametrize("job_order, value, origin", [(None, "arrival", "replay"), ("name", "name", "option")])
+def test_a_run_folder_records_the_order(tmp_path, job_order, value, origin):
+    trace = write(tmp_path / "t.jsonl", BURST[1:])
+    replay_trace(trace, job_order=job_order, out=tmp_path / "run", quiet=True)
+    config = json.loads((tmp_path / "run/config.json").read_text())
+    assert (config["jobOrder"], config["origins"]["jobOrder"]) == (value, origin)
+    options = json.loads((tmp_path / "run/run.json").read_text())["options"]
+    assert options.get("job_order") == job_order
+    assert ("jobOrder: name" in replay_command(options)) == bool(job_order)
+
+
+def test_the_runs_of_a_comparison_may_differ_in_the_order():
+    long_first = [HEADER, add(0, NODE), add(10, pod("z", cpu="4", duration="900s")), add(10, PODS[0])]
+    runs = {"arrival": {}, "name": {"job_order": "name"}}
+    arrival, name = compare(long_first, policies=runs, processes=1, quiet=True).table
+    assert (arrival["delay_mean"], name["delay_mean"]) == (450, 50)
+
+
+def test_config_view_shows_the_setting_and_its_line(tmp_path):
+    lines = [f"{key}: {value}\n" for key, value in (CONFIG | {"jobOrder": "arrival"}).items()]
+    (tmp_path / "c.yaml").write_text("".join(lines))
+    shown = json.loads(gangsched("config", "view", "-c", tmp_path / "c.yaml", "-o", "json").stdout)
+    assert shown["jobOrder"] == "arrival"
+    assert shown["origins"]["jobOrder"].endswith("c.yaml:3")
+
+
+# --- what ignores the setting -----------------------------------------------------------------------------------------
+
+
+class Constant:
+    def sort_key(self, job):
+        return (0,)
+
+
+class ThenSequence:
+    def sort_key(self, job):
+        return (0, job.sequence)
+
+
+@pytest.mark.parametrize(
+    "job_order, options, order, words",
+    [
+        ("name", {"policy": "fifo"}, "cab", "ArrivalSort breaks ties by arrival"),
+        ("name", {"retry": "on-release"}, "cab", "retry: on-release breaks ties by arrival"),
+        ("name", {"policy": "kueue"}, "cab", "does not apply to Kueue"),
+        ("arrival", {"policy": "volcano"}, "abc", "does not apply to Volcano's sessions"),
+        ("arrival", {"plugins": [Constant], "retry": "backoff"}, "abc", "end its sort_key with job.sequence"),
+        ("arrival", {"policy": "drf", "plugins": ["Reclaim"]}, "cab", "does not choose between Reclaim's victims"),
+    ],
+)
+def test_what_ignores_a_stated_order_says_so(job_order, options, order, words):
+    stated = noted(BURST, job_order=job_order, **options)
+    assert starts(stated) == order
+    assert [words in text for text in stated.warnings if "jobOrder" in text] == [True]
+    assert not any("jobOrder" in text for text in noted(BURST, **options).warnings)
+
+
+@pytest.mark.parametrize(
+    "options", [{"plugins": [ThenSequence], "retry": "backoff"}, {"plugins": [Constant], "retry": "on-release"}]
+)
+def test_a_sort_of_ones_own_keeps_the_order_of_arrival_if_the_advice_is_followed(options):
+    assert starts(noted(BURST, job_order="arrival", **options)) == "cab"
+
+
+def test_a_job_table_says_that_it_does_not_go_by_name():
+    replay = noted([row("z"), row("a")], nodes="1x8gpu", job_order="name")
+    assert [job["name"] for job in sorted(replay.whole_jobs, key=lambda job: job["placed"])] == ["z", "a"]
+    assert replay.warnings == ["jobOrder: name does not apply to a job table, whose rows of one time keep their order"]
