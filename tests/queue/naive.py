@@ -36,6 +36,8 @@ class Waiting:
     gated_by: str = ""
     unschedulable: int = 0
     errors: int = 0
+    first_failure: int = 0
+    """The number of its first failure among those of all members, or 0."""
 
 
 @define(eq=False)
@@ -57,7 +59,7 @@ class Entity:
 
 class Naive:
     def __init__(self, *, reverse: bool = False) -> None:
-        self.now = 0
+        self.now = self.failures = 0
         self.groups: dict[EntityKey, Group] = {}
         self.known: dict[str, Pod] = {}
         self.held: set[EntityKey] = set()
@@ -97,7 +99,7 @@ class Naive:
     def sorted_members(self, entity: Entity) -> list[Waiting]:
         def order(each: Waiting) -> Any:
             path = [(group.name, group.key.kind) for group in reversed(self.chain(each.pod.group_key))]
-            return (path, -each.pod.priority, -each.attempts, each.time, each.pod.name)
+            return (path, -each.pod.priority, -each.attempts, each.time, each.first_failure, each.pod.name)
 
         return sorted(entity.members, key=order)
 
@@ -455,6 +457,8 @@ class Naive:
         """A pod comes back; ``plain`` is its entity when it names no group."""
         member.time = self.now
         if member.pod.group_name:
+            self.failures += 1
+            member.first_failure = member.first_failure or self.failures
             self.done(member)
             self.place_member(member, attempted=True)
             return

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from attrs import evolve
 from hypothesis import given
 from hypothesis import strategies as st
 
 from gangsched_framework.infos import QueuedPodInfo
+from gangsched_framework.policies import TASK_NAME
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import QueuedPodGroupInfo, member_order
 from tests.queue.cluster import group, key, pod
@@ -49,3 +51,13 @@ def test_a_tree_knows_its_members_their_rejectors_and_their_order(
         for leaf_key, infos in ordered.items():
             members = [info for info in model.values() if info.pod.group_key == leaf_key]
             assert infos == sorted(members, key=member_order)
+
+
+def test_the_pods_that_the_tasks_need_are_tried_before_all_optional_ones():
+    gang = evolve(group("g", 3), min_task_member={"driver": 1, "worker": 2})
+    forest, entity = Forest(), QueuedPodGroupInfo(gang.key, gang, 0)
+    forest.add_group(gang)
+    for name in ("aide-0", "driver-0", "driver-1", "worker-0", "worker-1", "worker-2"):
+        entity.insert(gang.key, QueuedPodInfo(pod(name, "g", labels={TASK_NAME: name.partition("-")[0]}), 0))
+    required, optional = ["driver-0", "worker-0", "worker-1"], ["aide-0", "driver-1", "worker-2"]
+    assert [info.pod.name for info in entity.ordered(forest.tree(gang.key))[gang.key]] == required + optional

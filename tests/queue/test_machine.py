@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from random import Random
 from typing import Any
 
 import pytest
@@ -23,7 +24,7 @@ from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.queue_state import EntityState, QueueState
 from gangsched_framework.status import SUCCESS, Status, error, unschedulable
 from gangsched_queue.settings import SECOND
-from tests.budget import examples, run_machine
+from tests.budget import examples, run_machine, seeds
 from tests.queue.cluster import BIND, BINDING, ERROR, Cluster, group, key, pod, rejected
 from tests.queue.fakes import CLAIM, FIT, LOUD, NODE_ADD, NODE_CONDITION, NODE_LABEL, NODE_TAINT
 from tests.queue.naive import Entity, Naive
@@ -34,9 +35,8 @@ PODS = [f"p{i}" for i in range(8)]
 GROUPS = st.sampled_from([*LEAVES, *INNER])
 PARENTS = st.sampled_from(["", "", *INNER])
 MINIMA = st.sampled_from([None, 1, 2, 2, 3])
-OUTCOMES = st.sampled_from(
-    [BIND, BINDING, ERROR, rejected(FIT), rejected(LOUD), rejected(FIT, pending=CLAIM), rejected(pending=CLAIM)]
-)
+ENDS = [BIND, BINDING, ERROR, rejected(FIT), rejected(LOUD), rejected(FIT, pending=CLAIM), rejected(pending=CLAIM)]
+OUTCOMES = st.sampled_from(ENDS)
 ROOTS: list[Status] = [SUCCESS, unschedulable("no"), error("broken")]
 MOMENTS = st.sampled_from([SECOND // 10, SECOND, 3 * SECOND // 2, 20 * SECOND, 400 * SECOND])
 
@@ -224,6 +224,48 @@ def spelled(state: QueueState) -> QueueState:
 
 TestStory = Story.TestCase
 TestStory.settings = settings(max_examples=examples(60), stateful_step_count=40, deadline=None)
+
+
+class BusyStory(Story):
+    """Draws with dice, and runs many cycles. The few examples that Hypothesis gets seldom reach a second attempt."""
+
+    def __init__(self, seed):
+        super().__init__()
+        self.dice = Random(seed)
+        self.begin(reverse=seed % 2 == 1)
+
+    def step(self):
+        pick, name = self.dice.choice, self.dice.choice(PODS)
+        steps = [
+            *[self.go_on_with_the_cycle] * 6,
+            *[lambda: self.a_pod_appears(name, pick(["", *LEAVES]), pick([0, 0, 0, 0, 1]), "", 0, "yes")] * 3,
+            *[lambda: self.a_pod_changes(name, pick(["label", "fits", "gates", "gated", "priority"]))] * 2,
+            lambda: self.a_pod_shows_a_status(name, pick([1, 2])),
+            lambda: self.a_pod_vanishes(name),
+            lambda: self.tell("activate", name, pick(PODS)),
+            lambda: self.a_minimum_changes(pick(["a", "b", "c", "A"]), pick([1, 1, 2])),
+            lambda: self.a_node_changes(pick([NODE_ADD, NODE_LABEL, NODE_TAINT])),
+            lambda: self.time_passes(pick([SECOND // 10, SECOND, 20 * SECOND, 200 * SECOND])),
+        ]
+        pick(steps)()
+
+    def go_on_with_the_cycle(self):
+        pick = self.dice.choice
+        if self.naive.popped is not None:
+            self.tell("finish", {each.pod.name: pick(ENDS) for each in self.naive.popped.members}, pick(ROOTS))
+        elif self.naive.binding and pick([True, False]):
+            self.tell(pick(["confirm", "refuse"]), pick(sorted(self.naive.binding)).partition("/")[2])
+        else:
+            self.an_entity_is_popped()
+
+
+@pytest.mark.parametrize("seed", seeds(12, 200))
+def test_stories_with_many_attempts(seed, monkeypatch):
+    monkeypatch.setitem(globals(), "note", print)  # Hypothesis takes notes only in its own tests
+    story = BusyStory(seed)
+    for _ in range(200):
+        story.step()
+        story.all_tell_the_same_story()
 
 
 @pytest.mark.slow

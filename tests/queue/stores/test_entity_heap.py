@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from random import Random
+
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from gangsched_framework.infos import QueuedPodInfo
-from gangsched_queue.stores.entity_heap import EntityHeap
+from gangsched_queue.stores.entity_heap import FEW, EntityHeap
+from tests.budget import seeds
 from tests.queue.cluster import pod
 
 
@@ -40,3 +44,33 @@ def test_many_removals_do_not_leave_the_heap_full_of_the_dead() -> None:
     for i in range(990):
         heap.remove(pod(f"p{i}").entity_key)
         heap._check()
+
+
+@pytest.mark.parametrize("seed", seeds(4, 100))
+def test_batches_of_any_size_leave_the_smallest_first(seed):
+    """A batch above ``FEW`` goes to the sorted list, and a smaller one to the heap, so the two interleave."""
+    dice, order_of = Random(seed), {}
+    infos = [QueuedPodInfo(pod(f"p{number}"), 0) for number in range(3 * FEW)]
+    heap = EntityHeap(lambda entity: (order_of[entity],))
+
+    def in_order():
+        return sorted(order_of, key=lambda info: (order_of[info], info.key))
+
+    for _ in range(60):
+        step, count = dice.choice(["enter", "enter", "remove", "pop", "rekey"]), dice.choice([1, 2, 5, 2 * FEW])
+        if step == "enter":
+            for info in [each for each in infos if each not in order_of][:count]:
+                order_of[info] = dice.randrange(20)
+                heap.enter(info)
+        elif step == "remove":
+            for info in [*list(order_of)[-1:], *in_order()[: min(count, FEW) : 2]]:
+                assert heap.remove(info.key) is (None if order_of.pop(info, None) is None else info)
+        elif step == "pop":
+            for info in in_order()[: min(count, FEW)]:
+                assert heap.head() == ((order_of.pop(info),), info)
+                assert heap.pop() is info
+        elif count == 1:
+            order_of.update((info, dice.randrange(20)) for info in order_of)
+            heap.rekey()
+        heap._check()
+        assert heap.in_order() == in_order()

@@ -65,3 +65,13 @@ def test_events_that_all_have_seen_go_once_as_many_attempts_have_ended_as_go_on(
         kept.append(len(in_flight._events))
         in_flight._check()
     assert kept == [2, 1, 1, 0]
+
+
+def test_a_copy_keeps_the_events_that_each_pod_has_missed():
+    in_flight, copy = InFlight(), InFlight()
+    for name in "ab":
+        in_flight.mark(pod(name))
+        in_flight.record(NODE_ADD, None, pod(f"after-{name}"))
+    copy.restore_state(in_flight.export_state())
+    missed = {name: [each.new.name for each in copy.missed(pod(name).uid)] for name in "ab"}
+    assert missed == {"a": ["after-a", "after-b"], "b": ["after-b"]}

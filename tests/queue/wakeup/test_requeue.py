@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 from attrs import evolve
 
-from gangsched_framework.events import WILDCARD_EVENT, ClusterEvent
+from gangsched_framework.events import WILDCARD_EVENT, ClusterEvent, ClusterEventWithHint
 from gangsched_framework.infos import QueuedPodInfo
 from gangsched_framework.objects import Node
 from gangsched_queue.entities import QueuedPodGroupInfo
 from gangsched_queue.stores.in_flight import MissedEvent
+from gangsched_queue.wakeup.registrations import Registrations
 from gangsched_queue.wakeup.requeue import Occurrence, Strategy, strategy_of, strategy_of_missed, strategy_of_update
 from tests.queue.cluster import Cluster, group, key, pod
 from tests.queue.fakes import (
@@ -70,6 +73,7 @@ ONE_POD = [
         ASSIGNED_DELETE,
         IMMEDIATELY,
     ),
+    ("f: the hint of a pending plugin says Skip", member("p", "", FIT, fits="m"), NODE_ADD, SKIP),
     ("d: a plugin in both sets counts as pending", member("p", LOUD, LOUD), NODE_LABEL, IMMEDIATELY),
     ("b: a wildcard event without a pod", member("p", FIT), WILDCARD_EVENT, AFTER_BACKOFF),
 ]
@@ -98,6 +102,12 @@ A_TREE = [
     ("row 81: one willing member is enough", [in_gang("p", FIT), in_gang("q", FIT, fits="n")], NODE_ADD, AFTER_BACKOFF),
     ("one member nobody rejected is enough", [in_gang("p", FIT), in_gang("q")], NODE_ADD, AFTER_BACKOFF),
     ("a pending member counts most", [in_gang("p"), in_gang("q", "", CLAIM)], NODE_TAINT, IMMEDIATELY),
+    (
+        "every pending member is asked",
+        [in_gang("p", "", CLAIM), in_gang("q", "", FIT, fits="n")],
+        NODE_ADD,
+        IMMEDIATELY,
+    ),
     ("a pending member whose hint skips", [in_gang("p", FIT), in_gang("q", FIT, CLAIM)], NODE_ADD, SKIP),
     ("a wildcard event", [in_gang("p", FIT)], WILDCARD_EVENT, AFTER_BACKOFF),
 ]
@@ -186,3 +196,20 @@ def test_the_arrival_of_a_member_is_an_event_for_the_pods_in_flight_that_of_a_pl
     missed = cluster.queue.in_flight.missed(popped.pod.uid)
     assert [(each.event, each.new) for each in missed][-1] == (WAITING_ADD, cluster.known["default/g0"])
     assert [each.event for each in missed].count(WAITING_ADD) == 1
+
+
+def test_a_deleted_member_that_was_pending_no_longer_lets_its_tree_skip_the_backoff():
+    entity = tree(in_gang("p", FIT), in_gang("q", pending=CLAIM))
+    assert strategy_of(entity, new_node(NODE_TAINT), REGISTRATIONS) is IMMEDIATELY
+    entity.remove(key("g"), "default/q")
+    assert strategy_of(entity, new_node(NODE_TAINT), REGISTRATIONS) is SKIP
+
+
+@pytest.mark.parametrize("within_tree", [(True,), (False,), (True, True), (True, False), (False, True)], ids=str)
+@pytest.mark.parametrize("in_one_profile", [True, False])
+@pytest.mark.quick(every=1)
+def test_an_event_stays_within_a_tree_only_if_all_of_the_plugins_registrations_say_so(within_tree, in_one_profile):
+    registered = [ClusterEventWithHint(NODE_ADD, within_tree=each) for each in within_tree]
+    by_profile = [registered] if in_one_profile else [[each] for each in registered]
+    frameworks = {f"profile-{at}": SimpleNamespace(registrations={FIT: each}) for at, each in enumerate(by_profile)}
+    assert Registrations(frameworks).of_any(NODE_ADD).plugins == {FIT: all(within_tree)}
