@@ -399,6 +399,18 @@ REASONS = [
         ("Capacity",),
     ),
     Reason(
+        "a limit that another queue's guarantee has lowered",
+        [queue("a", capability=cpus(5)), queue("b", guarantee=cpus(8)), pod("x", "a", "3")],
+        "queue a: cpu 3 would exceed realCapability 2",
+        ("Capacity",),
+    ),
+    Reason(
+        "a limit of a queue without a capability",
+        [queue("a"), queue("b", guarantee=cpus(8)), pod("x", "a", "3")],
+        "queue a: cpu 3 would exceed realCapability 2",
+        ("Capacity",),
+    ),
+    Reason(
         "a broken hierarchy",
         [queue("a", parent="p"), pod("x", "a")],
         "the hierarchy of queues is not ready: queue a: there is no queue p, its parent",
