@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from attrs import field, frozen
 
 from gangsched_framework.gpus import milli_gpus_in
+from gangsched_framework.hypernodes import SubGroupPolicy
 from gangsched_framework.objects import Group, Pod
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_framework.resources import CPU, MEMORY
@@ -190,3 +191,36 @@ def split_by_tasks(
         (of_tasks if left[task_of(pod)] > 0 else others).append(pod)
         left[task_of(pod)] -= 1
     return of_tasks, others
+
+
+def split_by_sub_groups(group: Group, members: Iterable[Pod]) -> dict[SubGroupPolicy, dict[str, list[Pod]]]:
+    """Return the pods of each Volcano subgroup, by policy and name. A pod follows the first policy that applies."""
+    found: dict[SubGroupPolicy, dict[str, list[Pod]]] = {policy: {} for policy in group.sub_groups}
+    for pod in members:
+        for policy, named in found.items():
+            if values := policy.values_of(pod.labels):
+                named.setdefault("-".join((policy.name, *values)), []).append(pod)
+                break
+    return found
+
+
+def needed_by_sub_groups(
+    group: Group, members: Sequence[Pod], missing: int, is_possible: Callable[[Way], bool] = lambda _: True
+) -> list[Pod]:
+    """Return the waiting pods of the subgroups that must start. Of several, the smallest possible ones count.
+
+    If all ``members`` follow one policy, the group can get its ``missing`` pods only from further whole subgroups.
+    """
+    needed: list[Pod] = []
+    for policy, named in split_by_sub_groups(group, members).items():
+        ways = []
+        for pods in (pods for pods in named.values() if len(pods) >= policy.size):
+            waiting = sorted((pod for pod in pods if not pod.node_name), key=lambda pod: size_of([pod]))
+            bound = len(pods) - len(waiting)
+            ways.append(Way.of(waiting[: max(0, policy.size - bound)]))
+        ways.sort(key=lambda way: (not is_possible(way), len(way.pods), way.size))
+        covers_all = sum(map(len, named.values())) == len(members)
+        for at, way in enumerate(ways):
+            if at < policy.minimum or (covers_all and len(needed) < missing):
+                needed += way.pods
+    return needed

@@ -329,6 +329,19 @@ def test_a_gang_lacks_the_minimum_of_each_role_first(causes, minimum, of_roles, 
     assert found == {cause: END}
 
 
+@pytest.mark.parametrize(("models", "cause"), [([9], "capacity"), ([9, 5], "fragmentation")])
+def test_spare_pods_do_not_stand_in_for_a_subgroup_that_the_gang_needs(causes, models, cause):
+    own = claims.manifest("scheduling.volcano.sh/v1beta1", "PodGroup", "g")
+    own["spec"], pods = {"minMember": 2, "subGroupPolicy": []}, []
+    for role, sizes in {"front": [1, 1, 1], "model": models}.items():
+        selection = {"labelSelector": {"matchLabels": {"role": role}}, "matchLabelKeys": ["replica"]}
+        own["spec"]["subGroupPolicy"].append({"name": role, "subGroupSize": 1, "minSubGroups": 1, **selection})
+        for at, cpu in enumerate(sizes):
+            labels = {"role": role, "replica": str(at)}
+            pods.append(changed(pod(f"{role}-{at}", str(cpu)), labels, {"scheduling.k8s.io/group-name": "g"}))
+    assert causes(*TWO_NODES, own, *pods, policy="volcano") == {cause: END}
+
+
 @pytest.mark.parametrize("needs, cause", [("a=1,b=1", "fragmentation"), ("a=1,c=1", "capacity")])
 def test_a_role_that_runs_is_not_lacking(causes, needs, cause):
     pods = [of_role("a", "runs", 1), of_role("a", "spare", 5), of_role("b", "b", 6), of_role("c", "c", 9)]
