@@ -209,6 +209,18 @@ def test_the_pods_of_a_deleted_group_run_on_and_the_advised_deletion_ends_them(t
     assert ([each["deleted"] for each in ended.pods], ended.warnings) == ([CANCELLED_AT], [])
 
 
+@pytest.mark.parametrize(("minimum", "ended"), [(2, "compositepodgroup/default/top"), (1, "podgroup/default/g")])
+def test_the_advice_for_a_deleted_child_leaves_no_job_below_its_minimum(tmp_path, minimum, ended):
+    top = composite("top", minimum)
+    top["metadata"]["annotations"] = {"gangsched.dev/duration": f"{RUN_TIME}s"}
+    tree = [top, group("g", 1, "top"), pod("p", "2", "g"), group("h", 1, "top"), pod("q", "2", "h")]
+    events = [*at_start(*tree), add(1, pod("next", "4", duration="5s"))]
+    (warning,) = said(replayed(tmp_path, [*events, CANCEL], TREES), LEFT_BEHIND)
+    advised = advised_deletion(CANCELLED_AT, warning)
+    assert advised["delete"] == ended
+    assert replayed(tmp_path, [*events, advised], TREES).summary["never_placed"] == []
+
+
 def test_only_the_first_deleted_group_is_named_with_its_line_even_if_its_pods_only_wait(tmp_path):
     events = [*at_start(*GANG, group("late", 1), pod("q", "9", "late")), delete(5, "PodGroup", "late"), CANCEL]
     (warning,) = said(replayed(tmp_path, events), LEFT_BEHIND)
