@@ -21,11 +21,11 @@ from gangsched.host.controller import Gate, GateQueue, Obstacle
 from gangsched.host.kueue import dumps
 from gangsched.host.kueue.admitted import Admitted, local_queue_key, ungated
 from gangsched.host.kueue.adoption import Adoption
-from gangsched.host.kueue.by_weight import levels_of, sharing_queues
+from gangsched.host.kueue.by_weight import levels_of, no_whole_share, sharing_queues
 from gangsched.host.kueue.catalog import Catalog
 from gangsched.host.kueue.checks import Checks
 from gangsched.host.kueue.cycle import run_cycle
-from gangsched.host.kueue.early_pods import EarlyPods
+from gangsched.host.kueue.early_pods import EarlyPods, counted_in_another_queue, grows_admitted_job
 from gangsched.host.kueue.flavors import Assigner, Assignment, Progress
 from gangsched.host.kueue.members import Members
 from gangsched.host.kueue.pod_sets import POD_GROUP_COUNT, replaces_deleted_pods
@@ -212,21 +212,19 @@ class Kueue(Gate):
                 self._topology.pod_changed(obj.key, may_free_room=bool(obj.node_name))
 
     def _take_early_pods(self, group: Group) -> None:
-        """Put the pods that have waited for this group in their Workload. Warn of those that could not wait."""
-        too_late: dict[Workload, str] = {}
+        """Put the pods that have waited for this group in their Workload, and warn if it has come too late."""
+        of_pod = self.members.of_pod
         for pod in self._early.take_completed_by(group):
-            if pod.key in self.members.of_pod:
-                too_late[self.members.of_pod[pod.key][0]] = self._api.jobs.scheduler_queue_of(pod)
+            if pod.key in of_pod:
+                counted_in, meant = of_pod[pod.key][0].local_queue, self._api.jobs.scheduler_queue_of(pod)
+                if counted_in != meant:
+                    self._context.tell(counted_in_another_queue(group, counted_in=counted_in, meant=meant))
             elif pod.node_name:
                 self._take(pod)
             else:
                 self._api.submit_again(pod)
-        for workload, queue in too_late.items():
-            if workload.local_queue != queue:
-                self._context.tell(
-                    f"{group.key} came after its pods were running, so Kueue counts them in the queue "
-                    f"{printable(workload.local_queue)} instead of {printable(queue)}; add the group before its pods"
-                )
+                if pod.key in of_pod and of_pod[pod.key][0].admitted_by:
+                    self._context.tell(grows_admitted_job(group))
 
     def deleted(self, obj: ClusterObject) -> None:
         self.applied(obj)
@@ -504,6 +502,9 @@ class Kueue(Gate):
         if not self.refusal(workload):
             workload.priority = self.catalog.priorities.get(workload.priority_class, workload.pod_priority)
             self.queues.enqueue(workload, was_judged=was_judged)
+            for resource in self.catalog.rounded_to_zero.get(workload.local_queue, ()):
+                if any(pod_set.requests.get(resource) for pod_set in workload.pod_sets):
+                    self._context.tell(no_whole_share(resource))
 
     def refusal(self, workload: Workload) -> str:
         """Why a pending Workload cannot be queued in its ClusterQueue, or ''."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from gangsched.documents.errors import printable
 from gangsched.host.jobs.index import JobIndex
 from gangsched_framework.objects import Group, Pod
 
@@ -45,3 +46,17 @@ class EarlyPods:
         for pod in completed:
             self.forget(pod.key)
         return completed
+
+
+def counted_in_another_queue(group: Group, *, counted_in: str, meant: str) -> str:
+    return (
+        f"{group.key} came after its pods were running, so Kueue counts them in the queue {printable(counted_in)} "
+        f"instead of {printable(meant)}; add the group before its pods"
+    )
+
+
+def grows_admitted_job(group: Group) -> str:
+    return (
+        f"{group.key} came after Kueue had admitted the rest of its job, so the job must be admitted again with the "
+        "group's pods; add all groups of a tree together"
+    )

@@ -67,6 +67,15 @@ def test_an_engine_takes_the_pods_when_their_root_comes(job, is_saved, tmp_path)
     assert engine.bindings == {}
 
 
+@pytest.mark.parametrize("child_comes_at, end", [(0, 600), (300, 900)])
+def test_a_child_that_comes_after_its_trees_admission_restarts_the_tree_with_a_warning(child_comes_at, end):
+    *others, child, its_pod = tree("t")
+    events = [{"t": 0, "add": to_manifest(obj)} for obj in (*CLUSTER, *others, its_pod)]
+    replay = noted([HEADER, *events, {"t": child_comes_at, "add": to_manifest(child)}], policy="kueue")
+    assert [job["finished"] for job in replay.whole_jobs] == [end]
+    assert any("podgroup/default/t-b came after" in text for text in replay.warnings) == bool(child_comes_at)
+
+
 def test_a_pod_without_its_group_holds_no_quota():
     engine = Engine(policy="kueue")
     engine.apply(CLUSTER, gang("orphan")[1:], gang("whole"))

@@ -94,6 +94,19 @@ def test_any_queue_may_borrow_what_the_equal_quotas_leave_over():
     assert list(engine.bindings) == ["default/all"]
 
 
+@pytest.mark.parametrize(
+    "spec, reclaims", [({}, False), ({"weight": 2}, True), ({"guarantee": {"resource": {GPU: 1}}}, True)]
+)
+def test_a_share_below_one_cannot_reclaim_until_the_warnings_advice_is_followed(spec, reclaims):
+    engine = engine_with(node(gpus=2), volcano_queue("a", **spec), *map(volcano_queue, "bc"), policy="kueue")
+    engine.apply(make_pod("borrower").requests(gpu=2).in_queue("c").obj())
+    engine.run_ready()
+    engine.apply(make_pod("late").requests(gpu=1).in_queue("a").obj())
+    engine.run_ready()
+    assert ("default/late" in engine.bindings) == reclaims
+    assert sum("can borrow but not reclaim" in text for text in engine.warnings) == 1  # c's share is below one too
+
+
 def test_the_objects_that_a_queue_becomes():
     closed = Queue("lab", weight=3, state="Closed", capability={"cpu": 3 * UNIT, "memory": 0})
     made = objects_by_weight([closed], [make_node("n").capacity(cpu=2, memory=1024).obj()], "hall")
