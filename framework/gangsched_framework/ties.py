@@ -6,7 +6,8 @@ nothing else recorded their order, names would decide what time decides in a clu
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Literal
 
 from attrs import define, field
@@ -44,7 +45,10 @@ class Ties:
     has_dump: bool = False
     """Whether the host has read jobs from a real cluster, to which a user may add others."""
     clock_stands_still: bool = False
-    """Whether failures get no stamps. The recordings of the real scheduler were made with such a clock."""
+    """Whether failures get no stamps. The recordings of the real scheduler were made with such a clock.
+
+    Skipped retries need stamps, so this does not go with ``idle``.
+    """
     last_sequence: int = 0
     last_stamp: int = 0
     """Skipped retries use up other numbers than real ones. So only the order of stamps counts, and no view has them."""
@@ -62,6 +66,13 @@ class Ties:
     def leave(self, job: EntityKey) -> None:
         """Forget a lone pod or a group of which nothing is left. A later job of its name is a new arrival."""
         self.ranks.pop(job, None)
+
+    @contextmanager
+    def keeping_ranks(self) -> Iterator[None]:
+        """Jobs that leave and enter again within this block have not arrived anew."""
+        before = self.ranks.copy()
+        yield
+        self.ranks.update(before)
 
     def next_sequence(self) -> int:
         self.last_sequence += 1

@@ -15,8 +15,8 @@ from gangsched_framework.objects import POD, EntityKey, Pod
 from gangsched_plugins.backfill.run_times import RunTimes
 from gangsched_plugins.backfill.running import PodChanges, start_of
 
-_Rank = tuple[int, int, EntityKey]
-"""A job's end, its arrival and its key."""
+_Rank = tuple[int, int, int, EntityKey]
+"""A job's end, its arrival, its ``Ties.rank`` and its key."""
 
 
 @define(eq=False)
@@ -69,7 +69,9 @@ class RunningJobs:
             return
         now = self._handle.clock.time
         end = max(self._times.expected_end(pod, row, start_of(pod, now)) for pod, row, _ in job.pods.values())
-        job.rank = end, (self._handle.forest.group(root) or pods[0]).creation_timestamp, root
+        forest = self._handle.forest
+        source = forest.group(root) or pods[0]
+        job.rank = end, source.creation_timestamp, forest.ties.rank(source), root
         self._ranks.add(job.rank)
 
     def longer_than(self, key: EntityKey, duration: int) -> list[RunningJob]:
@@ -81,7 +83,7 @@ class RunningJobs:
         own = self._jobs[key].rank if key in self._jobs else None
         end = max(self._handle.clock.time + duration, 0 if own is None else own[0])
         later = takewhile(lambda rank: rank[0] > end, reversed(self._ranks))
-        return [self._jobs[root] for time, _, root in later if time < FOREVER and self._can_restart(root)]
+        return [self._jobs[root] for time, _, _, root in later if time < FOREVER and self._can_restart(root)]
 
     def _can_restart(self, key: EntityKey) -> bool:
         """False for a gang that would be below its minimum for good, because some of its pods have finished."""

@@ -9,7 +9,7 @@ from gangsched_framework.saved_state import State
 
 
 def with_old_ranks(state: State) -> State:
-    """Return the state with ``jobOrder: arrival`` and the file's order, so that the engine continues as it ran."""
+    """Return the state with ``jobOrder: arrival`` and the file's order, which now also breaks ties of victims."""
     old = (state.get("lifecycle") or {}).get("entry_order")
     if old is None:
         return state

@@ -9,7 +9,7 @@ from gangsched.checkpoint.file import read_checkpoint, write_checkpoint
 from gangsched.experiments.report.page import replay_command
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.replay.noted import noted, row
-from tests.scheduler.replay.traces import HEADER, add, node, pod, write
+from tests.scheduler.replay.traces import HEADER, add, group, node, pod, write
 
 CONFIG = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
 BY_NAME = CONFIG | {"jobOrder": "name"}
@@ -50,16 +50,30 @@ def test_a_replay_keeps_the_order_of_its_trace_unless_it_is_told_otherwise(trace
     assert replay.warnings == []
 
 
-def test_jobs_whose_pods_end_together_start_their_next_pods_in_the_order_of_the_file():
+@pytest.mark.parametrize("ending", [{"duration": "100s"}, {"duration": "1000s", "activeDeadlineSeconds": 100}])
+def test_jobs_whose_pods_end_together_start_their_next_pods_in_the_order_of_the_trace(ending):
     def job(name):
-        template = pod("", cpu="2", duration="100s", restartPolicy="Never")
+        template = pod("", cpu="2", restartPolicy="Never", **ending)
         spec = {"completions": 2, "template": {"metadata": {"annotations": template["metadata"]["annotations"]}}}
         spec["template"]["spec"] = template["spec"]
         return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": spec}
 
     takes_half = pod("urgent", cpu="2", duration="100s", priority=10, preemptionPolicy="Never")
-    replay = noted([HEADER, add(0, NODE), add(0, job("z")), add(0, job("a")), add(50, takes_half)])
-    assert {row["pod"].split("/")[1][0]: row["bound"] for row in replay.pods} == {"z": 100, "u": 100, "a": 200}
+    replay = noted([HEADER, add(0, NODE), add(0, job("z")), add(0, job("a")), add(50, takes_half)], until=150)
+    assert {row["pod"].split("/")[1][0]: row["bound"] for row in replay.pods} == {"z": 100, "u": 100, "a": None}
+
+
+@pytest.mark.parametrize("first, last", ["az", "za"])
+def test_srtf_evicts_the_last_of_two_equal_jobs(first, last):
+    long_jobs = [add(0, pod(name, cpu="2", duration="1000s")) for name in (first, last)]
+    replay = noted([HEADER, add(0, NODE), *long_jobs, add(10, pod("short", cpu="2", duration="10s"))], policy="srtf")
+    assert [row["pod"] for row in replay.evictions] == [f"default/{last}"]
+
+
+def test_whatif_keeps_the_order_of_pods_and_gangs_that_were_never_tried():
+    engine = Engine(job_order="arrival")
+    engine.apply(PODS[0], group("b", 1), pod("b-0", cpu="4", in_group="b"))
+    assert started_by(engine.whatif(add=NODE)) == ["c"]
 
 
 def test_sessions_go_by_name_in_an_event_trace_and_by_the_file_in_plain_manifests():
@@ -142,7 +156,7 @@ class ThenSequence:
         ("name", {"retry": "on-release"}, "cab", "retry: on-release breaks ties by arrival"),
         ("name", {"policy": "kueue"}, "cab", "does not apply to Kueue"),
         ("arrival", {"policy": "volcano"}, "abc", "does not apply to Volcano's sessions"),
-        ("arrival", {"plugins": [Constant], "retry": "backoff"}, "abc", "end its sort_key with job.sequence"),
+        ("arrival", {"plugins": [Constant], "retry": "backoff"}, "abc", "sort_key ends with job.sequence"),
         ("arrival", {"policy": "drf", "plugins": ["Reclaim"]}, "cab", "does not choose between Reclaim's victims"),
     ],
 )

@@ -212,9 +212,17 @@ class Deadlines(Controller):
             self._follow_changes()
         if self._timers.times and self._is_on():
             due = list(iter(lambda: self._timers.take_due(self._core.now), None))
-            # A workload's own deadline comes first, since it leaves nothing of its parts to restart.
-            for key in sorted(due, key=lambda key: (key.startswith(_POD), key not in self._workloads.applied)):
+            for key in sorted(due, key=self._order):
                 self._stop_pod(key) if key.startswith(_POD) else self._stop_workload(key)
+
+    def _order(self, key: str) -> tuple[bool, bool, int]:
+        """A workload's own deadline comes first, since it leaves nothing of its parts to restart.
+
+        Then the jobs go by their ranks, because their replacements arrive in this order.
+        """
+        jobs, is_pod = self._lifecycle.jobs, key.startswith(_POD)
+        pod_keys = [key.removeprefix(_POD)] if is_pod else [pod.key for pod in jobs.pods_of_owner(key)]
+        return is_pod, key not in self._workloads.applied, min(map(jobs.rank_of, pod_keys), default=0)
 
     def _follow_changes(self) -> None:
         changed, self._starts.changed = self._starts.changed, {}

@@ -148,6 +148,11 @@ class JobIndex:
     def pod(self, key: str) -> Pod | None:
         return self._world.pods.get(key) or self.held.get(key)
 
+    def rank_of(self, key: str) -> int:
+        """``Ties.rank`` of the job of the pod ``namespace/name``, or 0 if that pod is gone."""
+        pod = self.pod(key)
+        return 0 if pod is None else self._forest.ties.rank(pod)
+
     def position(self, key: str) -> tuple[bool, int]:
         """A sort key for the order of ``keys``."""
         return key in self.held, self._arrival[key]

@@ -423,7 +423,8 @@ class Victims:
     def take_timed_out(self) -> Iterator[tuple[Pod, Outcome]]:
         """Yield each replacement whose timeout has passed, with what that causes. Carry it out before the next."""
         while (time := self.next_timeout()) is not None and time <= self._jobs.core.now:
-            key = min(key for key, timeout in self._timeouts.items() if timeout.time == time)
+            due = (key for key, timeout in self._timeouts.items() if timeout.time == time)
+            key = min(due, key=lambda key: (self._jobs.rank_of(key), key))
             timeout, pod = self._timeouts.pop(key), self._jobs.pod(key)
             assert pod is not None
             self.count += 1  # the count makes the replacements' uids unique

@@ -23,8 +23,8 @@ def ignored_by_profile(config: SchedulerConfig, profile: Framework) -> Iterator[
     elif config.retry == "backoff" and profile.fair_order is None:
         if sort not in (names.PRIORITY_SORT, *_SORTS_BY_ARRIVAL):
             yield (
-                f"{does_not_order}, because names break the ties of {sort}; "
-                "end its sort_key with job.sequence, or use retry: on-release"
+                f"jobOrder: arrival does not apply to {sort}; under retry: backoff, names decide between its equal "
+                "keys, unless its sort_key ends with job.sequence"
             )
     if profile.reclaim is not None:
         yield f"jobOrder: {config.job_order} does not choose between Reclaim's victims, which have their own order"
