@@ -1,6 +1,10 @@
 """What a cycle reports and leaves behind if a later walk over its tree fails."""
 
+import re
+
+from gangsched import Engine
 from gangsched.engine.kube import group_cycle, turns
+from gangsched.engine.model.report import rolled_back
 from gangsched_framework.status import unschedulable
 from tests.plugins.queue_sort.elastic import by_job, composite, gang, node
 from tests.scheduler.engine.kube.test_turns import QUEUES, NeedsThreePods, first_cycle
@@ -44,3 +48,27 @@ def test_a_tree_that_also_fails_with_its_minimums_first_reports_its_first_failur
     tree = [*composite("a", "a", 2), *gang("a-x", "a", 2, 1), *gang("a-y", "a", 1, 1, gpu=1, cpu=99)]
     engine, _ = first_cycle([node("n0", 2), *QUEUES, *tree])
     assert "Insufficient nvidia.com/gpu" in engine.cluster.pods["default/a-y-0"].condition("PodScheduled").message
+
+
+def rolled_back_tree(**options):
+    """The leaf ``a-x-p`` fits, and loses its pod because ``a-y`` does not."""
+    first = [*composite("a-x", "a", 1), *gang("a-x-p", "a", 1, 1)]
+    engine = Engine(**options)
+    engine.apply(node("n0", 2), *composite("a", "a", 2), *first, *gang("a-y", "a", 1, 1, gpu=2))
+    return engine
+
+
+def test_a_failure_names_the_groups_that_were_rolled_back_also_when_it_comes_from_the_cache():
+    engine = rolled_back_tree()
+    reports = engine.run_ready()
+    for _ in range(2):
+        engine.core.activate(list(engine.cluster.pods.values()))
+        reports += engine.run_ready()
+    assert [[key.name for key in rolled_back(report)] for report in reports] == [["a-x", "a-x-p"]] * 3
+
+
+def test_only_the_trace_of_a_tree_has_a_table_which_indents_each_group_by_its_depth():
+    _, _, table = str(rolled_back_tree(tracing=True).step()).partition("GROUP")
+    rows = [line for line in table.splitlines()[1:] if "Unschedulable" in line][:4]
+    assert [re.match(r" *\S+", row)[0] for row in rows] == ["  a", "    a-x", "      a-x-p", "    a-y"]
+    assert "GROUP" not in str(first_cycle([node("n0", 2), *QUEUES, *gang("a", "a", 1, 1)], tracing=True)[1])

@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import InputError
+from gangsched_framework.testing import make_pod
 from tests.plugins.ported import GPU, bound, engine_of, evicted, gang, manifest, node, play, pod
 
 
@@ -31,6 +32,18 @@ def test_a_group_that_it_refuses_does_not_preempt(needs, victims):
         answer = engine.why("g")
         assert "Coscheduling refuses a group whose minResources are not free" in answer.text()
         assert "raise-priority" not in [remedy.kind for remedy in answer.remedies]
+
+
+@pytest.mark.parametrize(("gpus", "started"), [(0, ["g-0"]), (1, [])])
+def test_an_overcommitted_resource_counts_as_none_free(gpus, started):
+    cluster = [node("n", 4), pod("other", 6, on="n")]
+    assert bound(engine_of(None, cluster, gang("g", 1, 0, min_resources={GPU: gpus})), "g") == started
+
+
+def test_a_volcano_group_is_not_checked_in_this_cycle():
+    group = manifest("scheduling.volcano.sh/v1beta1", "PodGroup", "g", spec={"minMember": 1, "minResources": {GPU: 99}})
+    engine = engine_of(None, node("n"), [group, make_pod("g-0").in_group("g").obj()])
+    assert bound(engine, "g") == ["g-0"]
 
 
 def test_min_member_pod_slots_are_needed_too():

@@ -4,6 +4,7 @@ import pickle
 from datetime import timedelta
 
 import pytest
+from attrs import evolve
 
 from gangsched import Engine, GangschedError, replay_trace
 from gangsched_framework.api import (
@@ -57,6 +58,17 @@ class Hold:
 
 class Second(Hold):
     name, label = "Second", "second"
+
+
+class HandleOnly:
+    """Has a handle, and takes no part in finding a node."""
+
+    name = "Hold"
+
+    def __init__(self, args, handle):
+        self.handle = handle
+
+    def post_bind(self, pod, node_name): ...
 
 
 def node(name="n", gpus=2):
@@ -197,6 +209,47 @@ def test_a_pod_is_not_bound_to_a_node_that_was_deleted_while_it_waited():
     assert "the node was deleted" in condition(engine)[1]
 
 
+@pytest.mark.parametrize(
+    ("change", "is_bound"),
+    [
+        (lambda core, pod: core.update(evolve(pod, annotations={"a": "b"})), True),
+        (lambda core, pod: core.update(evolve(pod, deletion_timestamp=1)), False),
+        (lambda core, pod: core.update(pod.bound_to("n")), False),
+        (lambda core, pod: core.update_status(pod, "n", pod.status), False),
+    ],
+    ids=["an edit", "it terminates", "another binds it", "its status shows a node"],
+)
+def test_an_allowed_pod_is_bound_only_if_it_still_needs_a_node(change, is_bound):
+    engine = cluster(held().obj())
+    waiting(engine)["p"].allow("Hold")
+    change(engine.core, engine.core.pod("default/p"))
+    assert (engine.step().pods["default/p"].node == "n") == is_bound
+    assert ("unreserve of p" in plugin(engine).calls) != is_bound
+    assert engine.queue_state().in_flight == ()
+
+
+def test_a_pod_that_is_deleted_during_its_cycle_does_not_wait():
+    engine = cluster()
+    engine.apply(held().obj())
+    cycle = engine.core.pop()
+    cycle.decide()
+    engine.core.delete(held().obj())
+    cycle.submit()
+    engine.run_ready()
+    assert (waiting(engine), plugin(engine).calls[-1]) == ({}, "unreserve of p")
+
+
+def test_ended_waits_are_reported_in_the_order_of_their_ends():
+    group, members = make_pod_group("g").min_count(2), make_pods(2, "g").label("hold", "10").in_group("g")
+    engine = cluster(held("late", seconds=20).obj(), group.obj(), members.obj())
+    engine.advance(20)
+    for entity, first_pod in (("podgroup/default/g", "g-0"), ("pod/default/late", "late")):
+        assert engine.core.peek() == entity
+        cycle = engine.core.pop()
+        cycle.decide()
+        assert (cycle.entity.pod.name, cycle.submit().entity) == (first_pod, entity)
+
+
 def test_a_drain_does_not_see_a_waiting_pod():
     engine = cluster(held().obj())
     assert engine.api_server.drain(engine.core.node("n")) == []
@@ -207,6 +260,24 @@ def test_activate_moves_a_parked_pod_to_the_active_queue():
     assert engine.run_ready() == []
     plugin(engine).handle.activate([engine.cluster.pods["default/large"]])
     assert [report.entity for report in engine.run_ready()] == ["pod/default/large"]
+
+
+def test_a_pod_that_is_activated_during_its_cycle_backs_off_if_it_fails():
+    engine = cluster()
+    engine.apply(make_pod("large").requests(gpu=4).obj())
+    cycle = engine.core.pop()
+    plugin(engine).handle.activate([cycle.entity.pod])
+    cycle.decide()
+    cycle.submit()
+    assert [each.key for each in engine.queue_state().backoff] == ["pod/default/large"]
+
+
+def test_activate_retries_a_gang_whose_retries_are_being_skipped():
+    large = make_pod("large").requests(gpu=4).in_group("g").obj()
+    engine = cluster(make_pod_group("g").min_count(1).obj(), large, plugins=(HandleOnly,), idle=True)
+    engine.run_until("20s")
+    plugin(engine).handle.activate([large])
+    assert engine.core.peek() == "podgroup/default/g"
 
 
 @pytest.mark.parametrize(
@@ -259,6 +330,13 @@ def test_a_group_is_marked_as_scheduled_only_when_its_pods_are_bound():
     engine.run_ready()
     assert (list(engine.bindings), group_condition(engine)) == (["default/g-0"], [])
     waiting(engine)["g-1"].allow("Hold")
+    engine.run_ready()
+    assert group_condition(engine) == ["True"]
+
+
+def test_a_group_is_marked_at_once_although_a_stranger_waits():
+    engine = cluster(held().obj())
+    engine.apply(make_pod_group("g").min_count(1).obj(), make_pod("g-0").in_group("g").obj())
     engine.run_ready()
     assert group_condition(engine) == ["True"]
 
@@ -318,6 +396,30 @@ def test_a_copy_keeps_the_wait_its_timer_its_state_and_its_missed_events(copy_of
     assert plugin(copy).calls == ["reserve p", "unreserve of p"]
     assert copy_of(copy, tmp_path).step().pods["default/p"].plugins == ("Hold",)
     assert list(waiting(engine)) == ["p"]
+
+
+@pytest.mark.parametrize(
+    ("request_of", "entity", "node_name"),
+    [
+        (lambda engine: waiting(engine)["p"].allow("Hold"), "p", "n"),
+        (lambda engine: waiting(engine)["p"].reject("Hold", "no"), "p", None),
+        (lambda engine: plugin(engine).handle.activate([engine.core.pod("default/large")]), "large", None),
+    ],
+    ids=["allow", "reject", "activate"],
+)
+def test_a_copy_carries_out_what_a_plugin_has_just_asked_for(request_of, entity, node_name):
+    engine = cluster(held().obj(), make_pod("large").requests(gpu=4).obj())
+    request_of(engine)
+    assert engine.fork().step().pods[f"default/{entity}"].node == node_name
+
+
+def test_a_copy_takes_the_answer_to_an_open_binding_with_the_pods_state():
+    engine = cluster()
+    engine.apply(make_pod("p").obj())
+    engine.core.step()
+    copy = engine.fork()
+    assert copy.core.bound("default/p").note == "Successfully assigned default/p to n"
+    assert plugin(copy).calls[-1] == "post_bind of p"
 
 
 def test_views_do_not_call_a_waiting_pod_running():

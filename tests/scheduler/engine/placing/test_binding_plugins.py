@@ -6,11 +6,15 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import pytest
+from attrs import evolve
 
+from gangsched import Scheduler, default_config
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import ClusterObject, Pod
+from gangsched_framework.profile import PluginRef
 from gangsched_framework.status import Status
+from gangsched_plugins.default_registry import default_registry
 from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pod, pods
 
 Asked = tuple[str, type[Any], Mapping[str, Any]]
@@ -77,6 +81,20 @@ def test_a_post_bind_plugin_hears_nothing_of_a_binding_that_failed() -> None:
     cluster = Cluster(node("n"), leaf("g", 3), pods("g", 3), plugins=[("postBind", Listener, {"heard": heard})])
     cluster.cycle(fail_bind=["g-1"])
     assert heard == [("g-0", "n"), ("g-2", "n")]
+
+
+def test_a_post_bind_plugin_is_called_although_another_profile_has_none() -> None:
+    heard: list[tuple[str, ...]] = []
+    plain, registry = default_config().profiles[0], default_registry()
+    registry.register("Listener", Listener)
+    points, args = {**plain.points, "postBind": (PluginRef("Listener"),)}, {**plain.args, "Listener": {"heard": heard}}
+    profiles = [evolve(plain, points=points, args=args), evolve(plain, scheduler_name="other")]
+    core = Scheduler(profiles, registry, feature_gates=default_config().gates)
+    core.add(node("n"))
+    core.add(pod("a"))
+    core.step()
+    core.bound("default/a")
+    assert heard == [("a", "n")]
 
 
 def test_binding_is_about_the_pod_alone_even_where_a_placement_chose_its_node() -> None:

@@ -9,7 +9,7 @@ import pytest
 from gangsched import Engine
 from gangsched.conform.bench import Bench
 from gangsched.conform.node_plugins import play_case
-from gangsched_framework.status import error
+from gangsched_framework.status import error, unschedulable
 from gangsched_framework.testing import make_node, make_pod
 
 
@@ -74,3 +74,48 @@ def test_a_node_that_joins_after_a_plugins_error_counts_at_once():
     engine.apply(make_node("n").capacity(pods=1).obj())
     engine.core.world.table.settle()
     assert sorted(engine.core.world.table.names) == ["m", "n"]
+
+
+class Visits:
+    """Notes the nodes that Filter sees, and gives the answers of ``answers`` by node name."""
+
+    def __init__(self, **answers):
+        self.answers, self.seen = answers, []
+
+    def filter(self, state, pod, node):
+        self.seen.append(node.name)
+        return self.answers.get(node.name)
+
+
+def searches(plugin, names, pods, **settings):
+    """Return the nodes that the search of each pod has visited."""
+    config = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration", **settings}
+    engine, visited = Engine(plugins=[plugin], config=config, accelerators=False), []
+    engine.apply(make_node(name).capacity(pods=9).obj() for name in names)
+    for pod in pods:
+        engine.apply(pod.obj())
+        engine.step()
+        visited.append("".join(plugin.seen))
+        plugin.seen.clear()
+    return visited
+
+
+def test_without_scores_a_search_ends_at_the_second_feasible_node_and_the_next_begins_there():
+    no_scores = [{"plugins": {"score": {"disabled": [{"name": "*"}]}}}]
+    plugin = Visits(b=unschedulable("no"))
+    assert searches(plugin, "abcde", map(make_pod, "pqrs"), profiles=no_scores) == ["abc", "cd", "de", "ea"]
+
+
+def test_a_search_of_all_nodes_begins_at_the_first_wherever_the_last_one_ended():
+    stops_early = Visits(b=error("down"))
+    assert searches(stops_early, "abc", map(make_pod, "pq")) == ["ab", "ab"]
+
+
+def test_the_only_feasible_node_is_not_scored():
+    class BrokenScore:
+        def score(self, state, pod, node):
+            return error("down")
+
+    engine = Engine(plugins=[BrokenScore], accelerators=False)
+    engine.apply(make_node("n").capacity(pods=1).obj(), make_pod("p").obj())
+    assert engine.step().pods["default/p"].node == "n"

@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from gangsched.engine.kube.reconcile import TreeError, reconcile
-from gangsched.engine.model.decisions import Nominate
+from gangsched.engine.model.decisions import Evict, Nominate
 from gangsched_framework.objects import PodStatus, Pool
 from gangsched_framework.status import error
 from tests.scheduler.engine.kube.cycles.harness import (
@@ -85,3 +85,62 @@ def test_a_tree_fails_if_one_of_its_groups_moves_after_its_pop(name: str, kind: 
         reconcile(old, cluster.core.world.forest)
     was = old.group.parent_name
     assert str(caught.value) == f"different parent in {kind} between snapshot ([unset]) and queued entity ({was})"
+
+
+@pytest.mark.parametrize("of", ["", "g"], ids=["a pod", "a gang"])
+def test_preemption_sees_the_nodes_as_the_algorithm_saw_them(of: str) -> None:
+    cluster = Cluster(node("n", cpu=1), pod("low", on="n"), leaf("g", 1, priority=5), pod("p", of, priority=5))
+    assert victims(cluster.cycle(after_algorithm=lambda: cluster.add(pod("high", priority=9, on="n")))) == ["low"]
+
+
+@pytest.mark.parametrize("of", ["", "g"], ids=["a pod", "a gang"])
+@pytest.mark.parametrize("is_terminating", [False, True])
+def test_decide_returns_whether_a_pod_was_tried(of: str, is_terminating: bool) -> None:
+    waiting = evolve(pod("p", of), deletion_timestamp=1 if is_terminating else None)
+    assert Cluster(node("n"), leaf("g", 1), waiting).core.pop().decide() is not is_terminating
+
+
+def test_a_leaf_whose_pods_all_terminate_does_not_stop_its_sibling() -> None:
+    cluster = Cluster(
+        node("n"), inner("top", 1), leaf("a", 1, "top"), leaf("b", 1, "top"), pod("p", "a"), pod("q", "b")
+    )
+    cluster.change("p", deletion_timestamp=1)
+    assert binds(cluster.cycle()) == {"q": "n"}
+
+
+def test_a_childs_minimum_that_changes_after_the_pop_counts() -> None:
+    cluster = Cluster(node("n", cpu=1), inner("top", 1), leaf("g", 2, "top"), pod("p", "g"), pod("q", "g"))
+    assert binds(cluster.cycle(after_pop=lambda: cluster.change("g", minimum=1))) == {"p": "n"}
+
+
+def test_a_pod_is_requeued_with_the_priority_that_it_got_during_its_cycle() -> None:
+    cluster = Cluster(node("n", cpu=1), pod("a", cpu=2), pod("b", cpu=2))
+    cluster.cycle()
+    cluster.cycle(after_algorithm=lambda: cluster.add(pod("b", cpu=2, priority=5)))
+    cluster.core.activate([cluster.pod("a"), cluster.pod("b")])
+    assert cluster.core.peek() == pod("b").entity_key
+
+
+def test_a_failure_is_not_written_to_a_new_pod_that_took_the_name_during_the_cycle() -> None:
+    cluster = Cluster(node("n", cpu=1), pod("p", cpu=2))
+    assert cluster.cycle(after_algorithm=lambda: cluster.change("p", uid="another")).decisions == ()
+
+
+@pytest.mark.parametrize("meanwhile", ["is deleted", "loses it"])
+def test_a_preemptor_does_not_clear_a_nomination_that_has_gone_during_its_cycle(meanwhile: str) -> None:
+    waiting = evolve(pod("mid", cpu=2, priority=3), status=PodStatus(nominated_node_name="n"))
+    cluster = Cluster(node("n", cpu=2), pod("low", cpu=2, on="n"), waiting, pod("high", cpu=2, priority=5))
+    is_deleted = meanwhile == "is deleted"
+    report = cluster.cycle(
+        after_algorithm=lambda: cluster.delete("mid") if is_deleted else cluster.change("mid", status=PodStatus())
+    )
+    assert not [each for each in report.decisions if isinstance(each, Nominate)]
+
+
+def test_a_preemption_changes_the_nominations_before_the_host_has_written_them() -> None:
+    waiting = evolve(pod("mid", cpu=2, priority=3), status=PodStatus(nominated_node_name="n"))
+    core = Cluster(node("n", cpu=2), pod("low", cpu=2, on="n"), waiting, pod("high", cpu=2, priority=5)).core
+    report = core.step()
+    assert [each.name for each in core.nominator.nominated_pods("n")] == ["high"]
+    assert [each.node for each in report.decisions if isinstance(each, Evict)] == ["n"]
+    assert report.pods["default/high"].nominated == "n"

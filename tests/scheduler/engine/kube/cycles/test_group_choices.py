@@ -8,7 +8,7 @@ import pytest
 from attrs import evolve
 
 from gangsched.engine.model.settings import ChildOrder, GroupScheduling
-from gangsched_framework.objects import ClusterObject, CompositePodGroup, PodGroup
+from gangsched_framework.objects import ClusterObject, CompositePodGroup, PodGroup, PodStatus
 from gangsched_framework.status import error
 from tests.scheduler.engine.kube.cycles.harness import (
     Cluster,
@@ -256,6 +256,17 @@ def test_if_any_failed_yet_nobody_goes_when(objects: Objects) -> None:
     assert binds(report)
     assert report.root is not None
     assert report.root.ok
+
+
+def test_if_none_failed_no_post_filter_runs() -> None:
+    report = Cluster(*grown(), node("n3", cpu=2), groups=ANY_FAILED).cycle()
+    assert "post-filter" not in [step.kind for step in report.trace]
+
+
+def test_without_reclaim_a_nominated_member_does_not_keep_a_gang_from_preempting() -> None:
+    cluster = Cluster(*grown(), groups=ANY_FAILED)
+    cluster.change("g-2", status=PodStatus(nominated_node_name="n1"))
+    assert victims(cluster.cycle()) == ["low"]
 
 
 def test_the_waiting_pods_of_all_leaves_count_as_extra() -> None:

@@ -10,7 +10,7 @@ import pytest
 from attrs import evolve
 
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
-from gangsched_framework.objects import Condition, Pod, PodStatus, Queue
+from gangsched_framework.objects import QUEUE_NAME, Condition, Pod, PodStatus, Queue
 from gangsched_framework.status import Status, unresolvable
 from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pod
 
@@ -63,6 +63,7 @@ CHANGES: dict[str, tuple[Callable[[Cluster], object], list[str]]] = {
     "a pod without a nomination goes": (lambda c: c.delete("plain"), []),
     "a nominated pod of another scheduler goes": (lambda c: c.delete("theirs"), []),
     "a pod loses its nomination": (lambda c: c.change("own", status=PodStatus()), ["AssignedPod Delete"]),
+    "a pod keeps its nomination": (lambda c: c.change("own", annotations={"a": "b"}), []),
     "a pod gets a nomination": (lambda c: c.change("plain", status=PodStatus(nominated_node_name="n")), []),
 }
 
@@ -79,3 +80,30 @@ def test_a_change_sends_its_event(change: Callable[[Cluster], object], events: l
     heard.clear()
     change(cluster)
     assert heard == events
+
+
+SHARE_CHANGES: dict[str, tuple[Callable[[Cluster], object], int]] = {
+    "a pending pod goes": (lambda c: c.delete("pending"), 1),
+    "a bound pod starts to terminate": (lambda c: c.change("bound", deletion_timestamp=1), 1),
+    "a terminating pod changes": (lambda c: c.change("leaving", labels={"a": "b"}), 0),
+    "a bound pod changes": (lambda c: c.change("bound", labels={"a": "b"}), 0),
+    "a running group moves to another queue": (lambda c: c.change("g", annotations={QUEUE_NAME: "other"}), 1),
+    "a running group goes": (lambda c: c.delete("g"), 1),
+    "a group without pods comes": (lambda c: c.add(leaf("new")), 0),
+}
+
+
+@pytest.mark.parametrize(("change", "count"), SHARE_CHANGES.values(), ids=SHARE_CHANGES)
+def test_a_change_of_what_a_queue_requests_sends_a_queue_update(
+    change: Callable[[Cluster], object], count: int
+) -> None:
+    heard: list[str] = []
+    cluster = Cluster(plugins=[("filter", Hearing, {"heard": heard.append})])
+    cluster.core.world.keep_accounts(cluster.core.snapshot)
+    group, leaving = evolve(leaf("g", 1), annotations={QUEUE_NAME: "q"}), pod("leaving", on="n")
+    cluster.add(node("n"), Queue(name="q"), Queue(name="other"), group, pod("bound", "g", on="n"))
+    cluster.add(evolve(leaving, deletion_timestamp=1), gated("pending", nominated=""), pod("parked"))
+    cluster.cycle()
+    heard.clear()
+    change(cluster)
+    assert heard.count("Queue Update") == count

@@ -322,6 +322,6 @@ def test_an_error_beyond_the_limit_is_not_met() -> None:
 
 def test_the_adaptive_limit_is_a_tenth_at_5000_nodes_and_never_below_a_twentieth() -> None:
     framework = next(iter(Cluster(placements=0).core.frameworks.values()))
-    for nodes, wanted in ((100, 49), (500, 45), (1000, 41), (5000, 5), (9000, 2)):
+    for nodes, wanted in ((100, 49), (500, 45), (611, 45), (1000, 41), (5000, 5), (9000, 2)):
         racks = [Placement(str(rack), tuple(range(rack, nodes, 50))) for rack in range(50)]
         assert placement_algorithm.wanted_placements(framework, racks) == wanted

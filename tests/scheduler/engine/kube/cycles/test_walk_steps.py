@@ -209,9 +209,20 @@ def test_hardest_first_goes_by_any_constraint_below_and_then_by_the_largest_shar
     assert tried(cluster.cycle()) == ["t-0", "c-0", "c-1", "b-0", "a-0"]
 
 
+def test_hardest_first_goes_by_a_pods_largest_share_and_puts_a_child_without_waiting_pods_last() -> None:
+    tree = [inner("root", 1), *(leaf(name, 1, "root") for name in "abcd")]
+    mostly_memory = make_pod("d-0").requests(cpu=1, memory="48Gi").in_group("d").obj()
+    members = [pod("a-0", "a", on="n"), make_pod("b-0").in_group("b").obj(), pod("c-0", "c", cpu=4), mostly_memory]
+    report = Cluster(node("n", cpu=8), tree, members, groups=GroupScheduling(child_order="hardest")).cycle()
+    assert [key.name for key in report.groups] == ["root", "d", "c", "b", "a"]
+
+
 @pytest.mark.parametrize(
     ("nodes", "percentage", "wanted"),
-    [(99, 10, 99), (150, 10, 100), (1000, 99, 990), (1000, 100, 1000), (1000, 1, 100), (1000, 0, 420), (9000, 0, 450)],
+    [
+        *[(99, 10, 99), (150, 10, 100), (1000, 99, 990), (1000, 100, 1000), (1000, 1, 100)],
+        *[(249, 0, 122), (250, 0, 120), (1000, 0, 420), (9000, 0, 450)],
+    ],
 )
 def test_how_many_feasible_nodes_end_the_search(nodes: int, percentage: int, wanted: int) -> None:
     """At 0, the percentage is 50 less one for each 125 nodes, and at least 5."""
@@ -233,6 +244,13 @@ def test_a_pod_that_reserve_refuses_gives_back_its_room_and_its_nomination(of: s
     cluster = Cluster(node("n", cpu=1), [leaf("g", 1), pod("q", "g")] if of else [], nominated, plugins=plugins)
     assert binds(cluster.cycle()) == ({"q": "n"} if of else {})
     assert (cluster.nominated(), cluster.used_cpu()) == ({}, {"n": 1000 if of else 0})
+
+
+def test_a_pod_that_reserve_refuses_waits_for_that_plugin_and_does_not_preempt() -> None:
+    plugins = [("reserve", RefusingReserve, {"answers": {"p": unschedulable("no")}})]
+    report = Cluster(node("n"), pod("p"), plugins=plugins).cycle()
+    assert report.pods["default/p"].plugins == ("RefusingReserve",)
+    assert messages(report) == {"p": "0/1 nodes are available: 1 no."}
 
 
 class RefusingPreBind(ReserveByPod):
