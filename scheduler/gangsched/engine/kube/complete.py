@@ -11,7 +11,6 @@ failure (S→F), the second keeps its own, and no pod is bound.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from itertools import repeat
 
 from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, GroupResult, PodOutcome
@@ -88,15 +87,12 @@ def complete_pods(
         result = evaluated.get(leaf.key)
         status = groups.after[leaf.key]
         outcomes = result.pods if result is not None else []
-        tried = len(outcomes)
-        if status.ok:
+        if status.ok:  # the walk gives every pod of a successful leaf an outcome
             ends += outcomes
-            if tried < len(infos):
-                ends += zip(infos[tried:], repeat(Failure(status)))
         elif status.code is Code.ERROR:
             given = Failure(error(*status.reasons), NOMINATION_CLEARED)
             errors = [_error(each) or given for each in outcomes]
-            ends += zip(infos, errors + [given] * (len(infos) - tried), strict=True)
+            ends += zip(infos, errors + [given] * (len(infos) - len(outcomes)), strict=True)
         else:
             ends += zip(infos, _refused(leaf.key, infos, result, groups), strict=True)
     return ends
