@@ -48,10 +48,9 @@ def test_the_listener_hears_once_of_each_plugin_that_begins_to_gate(cached):
     cluster.add_pod(pod("g0", "g"))
     cluster.add_pod(pod("g1", "g"))
     cluster.add_pod(pod("p", gates=1))
+    assert heard == [("g", GANG), ("p", GATES)]
     cluster.activate("p")
     assert heard == [("g", GANG), ("p", GATES)]
-    cluster.add_pod(pod("g2", "g"))
-    assert cluster.where == {"g0": "active", "g1": "active", "g2": "active", "p": "gated"}
 
 
 def test_pods_are_numbered_as_they_arrive():

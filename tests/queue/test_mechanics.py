@@ -8,10 +8,11 @@ import pytest
 from attrs import evolve
 
 from gangsched_framework.errors import InvariantError
-from gangsched_framework.events import WILDCARD_EVENT
+from gangsched_framework.events import WILDCARD_EVENT, ClusterEventWithHint
 from gangsched_framework.infos import PoppedPodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import Pod, PodStatus
 from gangsched_framework.status import SUCCESS, Status, error, unschedulable
+from gangsched_queue.scheduling_queue import SchedulingQueue
 from gangsched_queue.settings import SECOND, QueueSettings
 from gangsched_queue.wakeup.requeue import Occurrence, Strategy, strategy_of_pod
 from tests.queue.cluster import BIND, BINDING, ERROR, Cluster, group, key, pod, rejected
@@ -27,6 +28,7 @@ from tests.queue.fakes import (
     NODE_LABEL,
     NODE_TAINT,
     PREEMPTION,
+    WAITING_ADD,
 )
 
 NO: Status = unschedulable("no")
@@ -848,3 +850,145 @@ def test_without_early_pops_pre_enqueue_runs_when_the_penalty_is_over() -> None:
     assert cluster.pop() is None
     cluster.advance(3 * SECOND)
     assert cluster.where == {"p": "gated"}
+
+
+def test_a_group_that_is_edited_during_its_cycle_returns_as_it_is_now():
+    cluster, edited = gang(1), group("g", 1, priority=5)
+    cluster.pop()
+    cluster.update_group(edited)
+    cluster.finish(rejected(FIT), NO)
+    tree, _ = cluster.queue.waiting.find_tree(key("g"))
+    assert (tree.source, tree.priority) == (edited, 5)
+
+
+@pytest.mark.parametrize("edited", ["in flight", "after its failure"])
+def test_a_leftover_member_keeps_its_trees_time_although_it_was_edited(edited):
+    cluster, relabelled = gang(2, minimum=1), pod("g1", "g", labels={"a": "b"})
+    cluster.advance(SECOND)
+    popped = cluster.pop()
+    placed, left = popped.members()
+    if edited == "in flight":
+        cluster.update_pod(relabelled)
+        left.renew(relabelled)
+    cluster.queue.done(placed.pod.uid)
+    cluster.queue.add_unschedulable(left)
+    if edited == "after its failure":
+        cluster.update_pod(relabelled)
+    cluster.queue.add_attempted(popped, SUCCESS)
+    assert cluster.entity("g1").ts == 0
+
+
+@pytest.mark.parametrize("update", [Cluster.update_pod, Cluster.show_status])
+def test_a_waiting_member_follows_its_new_nomination(update):
+    cluster = gang(1)
+    nominated = pod("g0", "g").with_status(PodStatus(nominated_node_name="n"))
+    update(cluster, nominated)
+    assert list(cluster.nominator.node_of.values()) == ["n"]
+    assert [info.pod for info in cluster.pop().members()] == [nominated]
+
+
+def test_members_whose_bindings_fail_at_one_instant_keep_that_order():
+    cluster = failed(gang(2), BINDING, SUCCESS)
+    cluster.refuse("g1")
+    cluster.refuse("g0")
+    assert popped_names(cluster) == ["g1", "g0"]
+
+
+def test_a_pod_in_flight_does_not_keep_the_others_from_being_activated():
+    cluster = failed(plain("parked"))
+    cluster.add_pod(pod("tried"))
+    cluster.pop()
+    cluster.activate("tried", "parked")
+    assert cluster.where == {"parked": "active"}
+
+
+def test_the_backoff_of_a_lone_pod_stops_growing_at_ten_seconds():
+    cluster = plain("p")
+    for _ in range(6):
+        cluster.activate("p")
+        failed(cluster, ERROR)
+    assert cluster.entity("p").expires == 10 * SECOND
+
+
+def test_a_gated_pod_ignores_the_events_of_its_earlier_rejectors():
+    cluster = failed(plain("p"), rejected(LOUD))
+    held = cluster.framework.preemption.held
+    held.add(pod("p").entity_key)
+    cluster.activate("p")
+    held.clear()
+    cluster.node_event(NODE_LABEL)
+    assert cluster.where == {"p": "gated"}
+
+
+@pytest.mark.parametrize("labels", [{"helps": "no"}, {"fits": "n"}], ids=["the second helps", "both help"])
+def test_an_update_with_two_changes_moves_a_gated_pod_once(labels):
+    cluster = failed(plain("p"))
+    cluster.update_pod(pod("p", gates=1))
+    cluster.activate("p")
+    cluster.advance(20 * SECOND)
+    cluster.framework.asked.clear()
+    cluster.update_pod(pod("p", labels=labels))
+    assert cluster.where == {"p": "active"}
+    assert cluster.framework.asked[GATES] == 1
+
+
+def test_a_flush_during_an_attempt_counts_for_the_pod_that_is_tried():
+    cluster = failed(plain("leftover"))
+    cluster.advance(329 * SECOND)
+    cluster.add_pod(pod("tried"))
+    cluster.pop()
+    cluster.advance(SECOND)
+    cluster.finish(rejected(FIT))
+    assert cluster.where == {"leftover": "active", "tried": "backoff"}
+
+
+def test_a_flush_before_a_trees_cycle_does_not_put_off_the_one_after_it():
+    """A tree with leftover members keeps its timestamp, so it is overdue as soon as it is gated again."""
+    cluster, flush_period = gang(2, minimum=1), 30 * SECOND
+    cluster.update_pod(pod("g1", "g", gates=1))
+    cluster.add_pod(pod("g2", "g"))
+    cluster.advance(11 * flush_period)
+    cluster.update_pod(pod("g1", "g"))
+    cluster.pop()
+    cluster.framework.preemption.held.add(key("g"))
+    cluster.finish({"g0": BIND, "g1": BIND, "g2": rejected(FIT)})
+    assert cluster.where == {"g2": "gated"}
+    assert cluster.queue.next_due() == 12 * flush_period
+
+
+@pytest.mark.parametrize(("is_new", "place"), [(True, "backoff"), (False, "parked")])
+def test_only_a_new_lone_pod_wakes_those_who_wait_for_arrivals(is_new, place):
+    cluster = Cluster()
+    cluster.framework.registrations[LOUD] = (ClusterEventWithHint(WAITING_ADD),)
+    frameworks = {"default-scheduler": cluster.framework}
+    cluster.queue = SchedulingQueue(cluster.forest, frameworks, cluster.clock, cluster.nominator, QueueSettings())
+    cluster.add_pod(pod("waits"))
+    failed(cluster, rejected(LOUD))
+    if is_new:
+        cluster.queue.add(pod("other"))
+    else:
+        cluster.queue.update(pod("other"), pod("other"))
+    assert cluster.where == {"waits": place, "other": "active"}
+
+
+def test_an_active_tree_takes_its_new_place_when_a_member_joins():
+    cluster = gang(1)
+    cluster.add_group(group("h", 1))
+    cluster.add_pod(pod("h0", "h"))
+    cluster.update_group(group("h", 1, priority=5))
+    cluster.add_pod(pod("h1", "h"))
+    assert popped_key(cluster) == "h"
+
+
+def test_members_that_were_gated_one_by_one_are_asked_in_profile_order_after_an_attempt():
+    cluster = gang(0, minimum=3)
+    for name in ("g0", "g1"):
+        cluster.add_pod(pod(name, "g", gates=1))
+    for name in ("g0", "g1"):
+        cluster.update_pod(pod(name, "g"))
+    cluster.add_pod(pod("g2", "g"))
+    cluster.pop()
+    cluster.framework.preemption.held.add(key("g"))
+    cluster.delete_pod("g2")
+    cluster.finish(rejected(), NO)
+    assert cluster.entity("g0").gated_by == PREEMPTION

@@ -129,9 +129,6 @@ class FairTenants:
     def __len__(self) -> int:
         return len(self.entities)
 
-    def __contains__(self, key: EntityKey) -> bool:
-        return key in self.entities
-
     def __iter__(self) -> Iterator[Entity]:
         """In the order in which they were added."""
         return iter(self.entities.values())

@@ -49,13 +49,10 @@ class UnschedulableEntities:
         self._index(entity, _waits_for(entity))
 
     def refresh(self, entity: Entity) -> None:
-        """Update the indexes after an entity's members, rejectors or gating plugin changed."""
+        """Update the indexes after a gated entity's members, rejectors or gating plugin changed."""
         key = entity.key
         plugins = _waits_for(entity)
-        if entity.gating_plugin:
-            self.ungated.pop(key, None)
-        else:
-            self.ungated[key] = None
+        self.ungated.pop(key, None)
         if plugins != self.waits_for[key]:
             self._unindex(key)
             self._index(entity, plugins)

@@ -6,8 +6,9 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine
+from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import QUEUE_NAME
-from gangsched_framework.testing import make_pod, make_queue
+from gangsched_framework.testing import make_pod, make_pod_group, make_queue
 from tests.budget import seeds
 from tests.plugins.queue_sort.elastic import gang, node, queue, sorted_by
 
@@ -128,3 +129,82 @@ def test_a_gang_is_tried_once_its_first_pod_is_within_the_limit_and_else_told_wh
     assert "would exceed" in why_not_popped(beyond[0].key)
     assert [report.entity.name for report in engine.run_ready()] == ["within"]
     assert why_not_popped(within[0].key) == ""  # it is in backoffQ
+
+
+def limited_to(gpus, *jobs):
+    """An engine that has sorted these jobs of the queue ``a``."""
+    engine = engine_with(node("n", 16), queue("a", capability=gpus), *jobs, config=SORTS["proportion"])
+    engine.core.peek()
+    return engine
+
+
+@pytest.mark.parametrize("deleted", ["p1", "p2", "p3"])
+def test_deleting_a_job_of_any_size_leaves_the_others_in_order(deleted):
+    engine = limited_to(8, *(lone_pod(f"p{gpus}", "a", gpus) for gpus in (1, 2, 3)))
+    engine.delete(deleted)
+    assert [report.entity.name for report in engine.run_ready()] == sorted({"p1", "p2", "p3"} - {deleted})
+
+
+def test_a_higher_limit_frees_the_jobs_that_are_still_held_back():
+    engine = limited_to(1, lone_pod("deleted", "a", gpus=2), lone_pod("kept", "a", gpus=3))
+    engine.delete("deleted")
+    engine.apply([queue("a", capability=3)])
+    assert [report.entity.name for report in engine.run_ready()] == ["kept"]
+
+
+@pytest.mark.parametrize("edit", ["a higher priority for the small pod", "a lower minimum", "no large pod"])
+def test_a_gang_is_held_back_only_while_its_next_pod_exceeds_the_limit(edit):
+    large, small = (make_pod(name).in_group("g").requests(gpu=gpus).obj() for name, gpus in (("g-0", 4), ("g-1", 1)))
+    group = make_pod_group("g").min_count(2).annotation(QUEUE_NAME, "a").obj()
+    config = SORTS["proportion"] | {"profiles": [without_quorum(SORTS["proportion"]["profiles"][0])]}
+    core = engine_with(node("n", 16), queue("a", capability=2), group, large, small, config=config).core
+    assert core.peek() is None
+    if edit == "no large pod":
+        core.delete(core.pod(large.key))
+    elif edit == "a lower minimum":
+        core.update(evolve(core.world.forest.group(group.key), minimum=1))
+    else:
+        core.update(evolve(core.pod(small.key), priority=1))
+    assert core.peek() == group.key
+
+
+def without_quorum(profile):
+    return profile | {"plugins": profile["plugins"] | {"preEnqueue": {"disabled": [{"name": "GangScheduling"}]}}}
+
+
+def test_a_lone_pod_whose_backoff_is_over_leaves_the_order_of_early_pops():
+    engine = limited_to(32, lone_pod("p", "a", gpus=16), make_pod("holder").requests(gpu=1).node("n").obj())
+    engine.apply([node("small", 1)])
+    core = engine.core
+    core.step()
+    core.add(node("large", 16))
+    assert [each.key.name for each in core.queue.state().backoff] == ["p"]
+    core.advance(core.now + 5 * SECOND)
+    assert [each.key.name for each in core.queue.state().active] == ["p"]
+    core.delete(core.pod("default/p"))
+    core.queue._check()
+    assert core.peek() is None
+
+
+def test_the_head_comes_with_its_jobs_key():
+    """The accelerator that skips retries compares it with the keys of the trees that it holds."""
+    core = limited_to(8, lone_pod("p", "a")).core
+    key, entity = core.queue.waiting.active.head()
+    assert key == next(iter(core.frameworks.values())).fair_order.job_key(entity)
+
+
+@pytest.mark.parametrize("method", ["sort_key", "job_key", "tenant_key"])
+def test_waiting_jobs_are_sorted_again_if_a_key_reads_the_clock(method):
+    def first_a_then_b(plugin, subject):
+        name = subject.name if method == "tenant_key" else subject.key.name
+        return (name != ("a" if plugin.clock.time == 0 else "b"),)
+
+    def remember_the_clock(plugin, args, handle):
+        plugin.clock = handle.clock
+
+    plugin = type("Shifts", (), {"__init__": remember_the_clock, method: first_a_then_b})
+    pods = [lone_pod(name, name if method == "tenant_key" else "a") for name in "ab"]
+    core = engine_with(node("n", 8), queue("a"), queue("b"), *pods, plugins=[plugin], retry="backoff").core
+    assert core.peek().name == "a"
+    core.advance(SECOND)
+    assert core.peek().name == "b"

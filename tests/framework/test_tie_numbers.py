@@ -1,0 +1,42 @@
+"""The ranks that ``Ties`` gives, and what a copy keeps of them. ``test_ties.py`` has their effects."""
+
+from gangsched_framework.infos import QueuedPodInfo
+from gangsched_framework.state.hierarchy import Forest
+from gangsched_framework.ties import Ties
+from tests.plugins.group_world import leaf, pod
+
+
+def test_a_group_keeps_the_rank_of_its_first_mention():
+    forest = Forest()
+    forest.ties.by_arrival = True
+    forest.add_pod(pod("member", "early"))
+    forest.add_group(leaf("late"))
+    forest.add_group(leaf("early"))
+    forest.ties.enter(leaf("early").key)
+    assert [forest.ties.rank(leaf(name)) for name in ("unknown", "early", "late")] == [0, 1, 2]
+
+
+def test_by_name_no_key_has_a_rank():
+    """The keys must still compare with those in the checkpoints of earlier releases."""
+    ties, job = Ties(), QueuedPodInfo(pod("p"), 0)
+    assert ties.in_queue(job) == ties.then_by_rank(lambda job: ())(job) == ()
+
+
+def test_by_arrival_a_fair_key_ends_with_the_rank():
+    ties, job = Ties(by_arrival=True), QueuedPodInfo(pod("p"), 0)
+    ties.enter(job.key)
+    assert ties.then_by_rank(lambda job: ("share",))(job) == ("share", 1)
+
+
+def test_a_copy_keeps_the_ranks_and_whether_sessions_use_them():
+    original, copy, groups = Ties(by_arrival=True, in_sessions=True), Ties(by_arrival=True), [leaf("b"), leaf("a")]
+    for group in groups:
+        original.enter(group.key)
+    copy.restore_state(original.export_state(), jobs=sorted(original.ranks))
+    assert list(map(copy.session_rank, groups)) == [1, 2]
+
+
+def test_sessions_use_no_ranks_after_a_checkpoint_of_an_earlier_release():
+    ties, group = Ties(by_arrival=True), leaf("a")
+    ties.restore_state({}, jobs=[group.key])
+    assert (ties.rank(group), ties.session_rank(group)) == (1, 0)
