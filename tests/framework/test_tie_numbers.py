@@ -40,3 +40,13 @@ def test_sessions_use_no_ranks_after_a_checkpoint_of_an_earlier_release():
     ties, group = Ties(by_arrival=True), leaf("a")
     ties.restore_state({}, jobs=[group.key])
     assert (ties.rank(group), ties.session_rank(group)) == (1, 0)
+
+
+def test_a_job_that_only_passes_through_a_deletion_keeps_its_rank():
+    ties, first, second = Ties(by_arrival=True), leaf("first"), leaf("second")
+    ties.enter(first.key)
+    ties.enter(second.key)
+    with ties.keeping_ranks():
+        ties.leave(first.key)
+        ties.enter(first.key)
+    assert ties.rank(first) < ties.rank(second)
