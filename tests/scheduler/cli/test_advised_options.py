@@ -113,7 +113,7 @@ def test_a_command_without_retry_takes_the_advised_setting(verb):
 
 def test_bench_advises_only_what_it_takes():
     command = (*BENCH, "--plugin", "Reclaim")
-    assert gangsched_json(*command, *advised(r"--\w+ \w+", *command))[0]["pods"] == 4
+    assert gangsched_json(*command, "--plugin", *advised(r"\w+(?= or HDRF)", *command))[0]["pods"] == 4
     assert "in place of bench, the pytest fixture" in said(*BENCH, "--plugin", "EasyBackfill")
 
 
