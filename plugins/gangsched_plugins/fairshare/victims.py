@@ -34,14 +34,12 @@ def drf_victims(
     """Tasks whose job would, without them, still have the preemptor's share or more.
 
     ``preemptor``: what its job holds plus what it asks for. Each candidate is deducted from its job before the next is
-    checked, even if it was not accepted. Candidates of jobs not in ``allocated`` are left out.
+    checked, even if it was not accepted.
     """
     wanted = dominant_share(preemptor, total).share
     left = dict(allocated)
     victims = []
     for candidate in candidates:
-        if candidate.owner not in left:
-            continue
         left[candidate.owner] = left[candidate.owner].minus(candidate.request)
         remaining = dominant_share(left[candidate.owner], total).share
         if wanted < remaining or abs(wanted - remaining) <= SHARE_TOLERANCE:

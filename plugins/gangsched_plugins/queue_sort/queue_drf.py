@@ -22,7 +22,7 @@ class QueueDRF:
         self._total = self._accounts.total
 
     def tenant_key(self, tenant: TenantAccount) -> Key:
-        weight = max(1, tenant.queue.weight) if tenant.queue is not None else 1
+        weight = tenant.weight
         amounts = zip(tenant.allocated, self._accounts.total, strict=False)
         return (max((held / (total * weight) for held, total in amounts if total > 0), default=0.0),)
 
@@ -30,8 +30,7 @@ class QueueDRF:
         """The cluster times the queue's weight, by which ``tenant_key`` divides too."""
         if tenant.queue is None:
             return []
-        weight = max(1, tenant.queue.weight)
-        return [Entitlement(tenant.queue, tenant.allocated, [total * weight for total in self._accounts.total])]
+        return [Entitlement(tenant.queue, tenant.allocated, [total * tenant.weight for total in self._accounts.total])]
 
     def settle(self) -> None:
         """Mark all tenants as moved if the cluster's size has changed, because every share depends on it."""

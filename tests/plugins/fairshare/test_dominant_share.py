@@ -97,10 +97,6 @@ def test_whom_a_job_may_preempt(case: Preempt) -> None:
     assert got == [str(i) for i in case.want]
 
 
-def test_d10_candidates_of_unknown_jobs_are_left_out() -> None:
-    assert drf_victims(NO_AMOUNTS, [Candidate("t", "gone", amounts("1c"))], {}, amounts("10c")) == []
-
-
 # --- what theory promises (Ghodsi et al. 2011) ------------------------------------------------------------------
 
 LARGEST, GRAINS = 20, 60
