@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from gangsched_framework.objects import Container, PodSpec
 from gangsched_framework.pod_requests import requests_of_spec, resources_from_amounts
 from gangsched_framework.quantity import parse_quantity
-from gangsched_plugins.fairshare.amounts import NO_AMOUNTS, UNLIMITED, Amounts, capability_of
+from gangsched_plugins.fairshare.amounts import EPSILON, NO_AMOUNTS, UNLIMITED, Amounts, capability_of
 from gangsched_plugins.fairshare.comparisons import (
     at_most,
     exceeding,
@@ -103,8 +103,21 @@ def test_pods_do_not_make_an_amount() -> None:
     assert not amounts(gpu=1).is_empty
 
 
+@pytest.mark.parametrize("name", ["cpu", "memory", "gpu"])
+@pytest.mark.parametrize(("amount", "counts"), [(EPSILON / 2, False), (EPSILON, True)])
+@pytest.mark.quick(every=1)
+def test_an_amount_counts_from_epsilon_on(name: str, amount: float, counts: bool) -> None:
+    some = Amounts.named({name: amount})
+    assert (some.names(), some.is_empty) == (((name,), False) if counts else ((), True))
+
+
+def test_the_least_amount_exceeds_a_scalar_that_the_right_lacks() -> None:
+    assert exceeding(amounts(pods=1), NO_AMOUNTS, "zero") == ("pods",)
+
+
 def test_the_difference_where_a_missing_scalar_is_zero() -> None:
     assert difference(amounts("1c", gpu=2), amounts("2c"), "zero") == (amounts(gpu=2), amounts("1c"))
+    assert difference(amounts(gpu=2), amounts(gpu=5), "zero") == (NO_AMOUNTS, amounts(gpu=3))
     assert all(part.scalars is not None for part in difference(amounts(), amounts(), "zero"))
 
 
@@ -172,6 +185,7 @@ def test_r27_greater_in_part_and_greater_where_it_matters() -> None:
         (amounts(gpu=2), amounts(), amounts(gpu=1), False),
         (amounts(gpu=2), amounts(gpu=0), amounts(gpu=1), True),
         (amounts("4c"), amounts(0), amounts("2c"), False),
+        (amounts("4c"), amounts("4c"), amounts("2c"), False),
     ]
     for left, right, requested, want in cases:
         got = greater_partly_relevant(left, right, requested)
@@ -182,10 +196,12 @@ def test_r26_one_requested_resource_at_most_is_enough_unless_both_sides_are_noth
     assert less_equal_partly_requested(amounts("2c", "4Gi"), amounts("2c", "3Gi"), amounts("1c", "1Gi"))
     assert not less_equal_partly_requested(amounts("3c", "4Gi"), amounts("2c", "3Gi"), amounts("1c", "1Gi"))
     assert not less_equal_partly_requested(amounts("3c"), amounts("2c"), amounts("1c", "1Gi"))
+    assert less_equal_partly_requested(amounts("3c"), amounts("2c", "1Gi"), amounts("1c", "1Gi"))
 
 
 def test_r19_the_maximum_drops_negative_scalars_and_has_a_map_when_one_side_has() -> None:
     assert amounts("1c", gpu=-1).raised_to(amounts("2c")) == amounts("2c")
+    assert amounts("1c", pods=-1).raised_to(amounts("2c")) == amounts("2c")
     assert amounts("1c", gpu=0).raised_to(amounts(memory=5)).others == {"gpu": 0}
     assert amounts("1c").raised_to(amounts("2c")).scalars is None
 

@@ -20,7 +20,7 @@ from gangsched_plugins.fairshare.entitlement import (
     share_of_deserved,
     total_of,
 )
-from tests.budget import examples
+from tests.budget import examples, steps
 from tests.plugins.fairshare.allocatable import beyond
 from tests.plugins.fairshare.values import amounts
 
@@ -379,6 +379,7 @@ def test_a_scalar_guaranteed_to_others_is_not_to_be_had_but_upstream(upstream: b
     real = real_capability(total, guarantee, NO_AMOUNTS, None, upstream=upstream)
     claims = [Claim("a", 1, gpu(3), real), Claim("b", 1, gpu(3), guarantee, guarantee)]
     assert divide(total, claims).deserved["a"].get("gpu") == want
+    assert real.others == ({} if upstream else {"gpu": 0})
 
 
 # --- promises ------------------------------------------------------------------------------------------------
@@ -582,3 +583,57 @@ def test_tenants_without_guarantees_get_the_same_bits_in_every_form(tenants, div
         limits = [dice.choice((total, some(9000))) for _ in range(tenants)]
         claims = [Claim(f"q{i:02}", dice.randint(1, 7), some(20_000), limit) for i, limit in enumerate(limits)]
         assert DeservedTable(NAMES, total, claims).deserved().tolist() == as_rows(divide(total, claims))
+
+
+def odd_amounts(dice: Random, most: int, chance: float = 0.7) -> Amounts:
+    """A few of the smallest units, so that limits tie, and an error of one unit shows."""
+    return Amounts.named({name: dice.randint(0, most) for name in NAMES if dice.random() < chance})
+
+
+def odd_tenants(dice: Random) -> list[Tenant]:
+    """Tenants with what the short cuts for ordinary ones must notice: guarantees, and weights of 0 or less."""
+    weights = dice.choice(((1, 2, 3), (1, 2, 3), (0, 1), (-1, 1, 3)))
+    chance_of_guarantee = dice.choice((0, 0.2))
+    return [
+        Tenant(
+            f"q{number}",
+            request=odd_amounts(dice, dice.choice((2, 9))),
+            weight=dice.choice(weights),
+            capability=dice.choice((None, odd_amounts(dice, 5))),
+            guarantee=odd_amounts(dice, 6, chance_of_guarantee),
+        )
+        for number in range(dice.randint(1, 4))
+    ]
+
+
+def assert_the_table_follows_the_plain_division(seed: int) -> None:
+    dice = Random(seed)
+    total, tenants = odd_amounts(dice, 12, dice.choice((0.4, 0.9))), odd_tenants(dice)
+    claims = {claim.name: claim for claim in claims_of(total, tenants)}
+    table, taking_part = DeservedTable(NAMES, total, list(reversed(claims.values()))), dict(claims)
+    for _ in range(4):
+        division = divide(total, [taking_part[name] for name in sorted(taking_part)]).deserved
+        expected = [[division.get(name, NO_AMOUNTS).get(resource) for resource in NAMES] for name in claims]
+        assert table.deserved().tolist() == expected, f"seed {seed}"
+        name, resource = dice.choice(list(claims)), dice.choice(NAMES)
+        if dice.random() < 0.2:
+            taking_part.pop(name, None)
+            table.set_request(name, None)
+        else:
+            request = {each: claims[name].request.get(each) for each in NAMES} | {resource: dice.randint(0, 6)}
+            taking_part[name] = claims[name] = evolve(claims[name], request=Amounts.named(request))
+            table.set_request(name, list(request.values()))
+
+
+RARE_SEEDS = (61, 112, 130, 337, 499, 1603, 1728, 1911, 7288, 10663)
+"""Each of these reaches a rare turn of the rounds, such as a request within one unit of the tenant's best offer."""
+
+
+def test_the_table_follows_the_plain_division_in_odd_cases_as_tenants_come_and_go() -> None:
+    for seed in (*range(steps(60, 400)), *RARE_SEEDS, *RARE_SEEDS):  # a repeated seed's divisions come from the cache
+        assert_the_table_follows_the_plain_division(seed)
+
+
+def test_the_table_gives_nothing_if_every_weight_is_0() -> None:
+    total = amounts("10c")
+    assert not DeservedTable(NAMES, total, claims_of(total, [Tenant("a", total, weight=0)])).deserved().any()

@@ -1,13 +1,18 @@
 """An answer names what distorts a share, and what a queue deserves has one owner."""
 
+from datetime import timedelta
+from math import inf
+
 import pytest
 from attrs import evolve
 
-from gangsched import replay_trace
+from gangsched import Engine, replay_trace, to_manifest
+from gangsched.host import warning_log
 from gangsched_framework.objects import Queue
-from gangsched_framework.testing import make_node, make_pod
-from tests.plugins.queue_sort.elastic import GPU, gang, node, play, queue, sorted_by
+from gangsched_framework.testing import make_node, make_pod, make_queue
+from tests.plugins.queue_sort.elastic import GPU, composite, gang, node, play, queue, sorted_by
 from tests.plugins.reclaim.borrowers import running, with_pods
+from tests.pool_manifests import pool
 
 FULL = [node("n0", 8), queue("a"), queue("b"), *gang("a", "a", 16, 1), *gang("b", "b", 16, 1)]
 SPARE = make_node("spare").capacity(gpu=8, cpu=64, pods=110)
@@ -53,6 +58,136 @@ def test_the_only_advice_for_a_cordoned_node_is_to_leave_it_out():
 def test_nothing_is_named_if_no_share_is_distorted():
     assert not warnings_of(*FULL, SPARE.obj(), FOREIGN.requests(cpu=1).obj())
     assert not warnings_of(*FULL[:3], *gang("a", "a", 16, 1), evolve(SPARE.obj(), unschedulable=True))
+
+
+def foreign(**requests):
+    return FOREIGN.requests(**requests).obj()
+
+
+def lone(name, tenant="c", **requests):
+    return make_pod(name).requests(**requests).in_queue(tenant)
+
+
+CONTENDED = [node("n0", 2), queue("a"), queue("b"), *gang("a", "a", 2, 1), *gang("b", "b", 2, 1)]
+OF_MEMORY = make_node("spare").capacity(cpu=64, memory="8Gi", pods=110).obj()
+TOO_LARGE, TOO_MUCH = "would not fit even the empty cluster", "needs more than its queue's capability"
+LARGE_PODS = "node spare runs large pods of another scheduler"
+NEW_RESOURCE = lone("fpga", "a", **{"example.com/fpga": 1}).node("n0").obj()
+LEAVING_MEMBER = lone("c-1", gpu=1).in_group("c").terminating(timedelta(hours=1)).obj()
+DISTORTED = {
+    "half of the CPUs": ([OF_MEMORY, foreign(cpu=32)], [LARGE_PODS]),
+    "half of the memory": ([OF_MEMORY, foreign(memory="4Gi")], [LARGE_PODS]),
+    "all of one millicore": ([make_node("spare").capacity(cpu="1m").obj(), foreign(cpu="1m")], [LARGE_PODS]),
+    "less than half": ([OF_MEMORY, foreign(cpu=31, memory="3Gi")], []),
+    "beside our pod": ([OF_MEMORY, foreign(cpu=32), lone("ours", "a", cpu=1).node("spare").obj()], [LARGE_PODS]),
+    "our own large pod": ([OF_MEMORY, foreign(cpu=1), lone("ours", "a", cpu=32).node("spare").obj()], []),
+    "two nodes": ([make_node(name).unschedulable().obj() for name in "xy"], ["node x (1 more) is cordoned"]),
+    "a lone pod": ([queue("c"), lone("p", gpu=1).obj(), lone("q", gpu=3).obj()], [f"pod/default/q {TOO_LARGE}"]),
+    "the first job of a queue": ([queue("c"), *(lone(n, gpu=3).obj() for n in "qp")], [f"pod/default/p {TOO_LARGE}"]),
+    "a missing queue": ([lone("p", gpu=3).obj()], []),
+    "at the capability": ([queue("c", capability=1), lone("p", gpu=1, cpu=1).obj()], []),
+    "above the capability": ([queue("c", capability=1), lone("p", gpu=2).obj()], [f"pod/default/p {TOO_MUCH}"]),
+    "a capability of 0 CPUs is none": ([make_queue("c").capability(cpu=0).obj(), lone("p", cpu=1).obj()], []),
+    "a capability of one millicore": (
+        [make_queue("c").capability(cpu="1m").obj(), lone("p", cpu="2m").obj()],
+        [f"pod/default/p {TOO_MUCH}"],
+    ),
+    "within the capability, before a new resource": (
+        [queue("c", capability=1), lone("p", gpu=1).obj(), NEW_RESOURCE],
+        [],
+    ),
+    "only a terminating pod has no gate": (
+        [queue("c"), *with_pods(gang("c", "c", 1, 1), scheduling_gates=("x",)), LEAVING_MEMBER],
+        ["podgroup/default/c has scheduling gates"],
+    ),
+    "a resource that is new since the request was read": (
+        [queue("c", capability=1), *gang("c", "c", 1, 2), NEW_RESOURCE, lone("c-1", gpu=1, cpu=1).in_group("c").obj()],
+        [f"podgroup/default/c {TOO_MUCH}"],
+    ),
+    "one of two needed pods is gated": (
+        [queue("c"), *gang("c", "c", 1, 2), lone("c-1", gpu=1).in_group("c").gate("later").obj()],
+        ["podgroup/default/c has scheduling gates"],
+    ),
+    "only an optional pod is gated": (
+        [queue("c"), *gang("c", "c", 1, 1), lone("c-1", gpu=1).in_group("c").gate("later").obj()],
+        [],
+    ),
+    "all waiting pods are gated": (
+        [queue("c"), *running(gang("c", "c", 1, 1), "n0"), lone("c-1", gpu=1).in_group("c").gate("later").obj()],
+        ["the waiting part of podgroup/default/c has scheduling gates"],
+    ),
+    "a pool may bring a larger node": ([pool(), queue("c"), lone("p", gpu=3).obj()], []),
+}
+
+
+def subjects(warnings):
+    """What each of Proportion's warnings says before its advice."""
+    return [text.partition(", but Proportion")[0] for text in warnings if ", but Proportion" in text]
+
+
+def applied(*objects, **options):
+    engine = Engine(**{"policy": "proportion"} | options)
+    engine.apply(*objects)
+    return engine
+
+
+@pytest.mark.parametrize(("objects", "named"), DISTORTED.values(), ids=DISTORTED)
+def test_proportion_names_no_more_and_no_less_than_what_distorts_a_share(objects, named):
+    assert subjects(applied(CONTENDED, objects).warnings) == named
+
+
+@pytest.mark.parametrize(
+    ("pods", "warns"),
+    [
+        ([lone("p", "a"), lone("q", "b").node("n0")], True),
+        ([lone("p", "a").node("n0"), lone("q", "b").node("n0")], False),
+        ([lone("p", "a"), lone("q", "a")], False),
+    ],
+    ids=["one of two queues waits", "none waits", "one queue has pods"],
+)
+def test_a_share_is_distorted_only_if_several_queues_have_pods_and_one_waits(pods, warns):
+    engine = applied(node("n0", 2), SPARE.unschedulable().obj(), queue("a"), queue("b"), [pod.obj() for pod in pods])
+    assert bool(subjects(engine.warnings)) == warns
+
+
+@pytest.mark.parametrize(
+    ("job", "is_logged"),
+    [
+        (gang("c", "c", 3, 3), True),
+        (gang("c", "c", 2, 3), False),
+        ([lone("p", gpu=1).gate("later").obj()], False),
+        ([*composite("c", "c", 1), *gang("c-x", "c", 3, 3), *gang("c-y", "c", 4, 4)], True),
+        ([*composite("c", "c", 1), *gang("c-x", "c", 3, 3), *gang("c-y", "c", 3, 4)], False),
+    ],
+    ids=["too large", "lacks a pod", "gated", "each child is too large", "a child lacks a pod"],
+)
+def test_the_log_names_no_job_that_may_only_be_incomplete(job, is_logged, caplog):
+    warning_log._logged_as.cache_clear()  # a process logs each text once
+    engine = applied(CONTENDED, queue("c"), job)
+    engine.run()
+    assert subjects(engine.warnings)
+    assert subjects(caplog.messages) == (subjects(engine.warnings) if is_logged else [])
+
+
+def replayed(*events, **options):
+    """The notes of a replay, in which each event is a time, a verb and objects."""
+    notes = []
+    lines = [{"t": time, verb: list(map(to_manifest, objects))} for time, verb, objects in events]
+    replay_trace([{"gangsched_trace": 1}, *lines], on_note=notes.append, **{"policy": "proportion"} | options)
+    return "\n".join(notes)
+
+
+@pytest.mark.parametrize(("teams", "warns"), [("ab", True), ("aa", False)])
+def test_a_replay_names_a_cordoned_node_that_was_there_only_between_two_cycles(teams, warns):
+    pods = [lone(f"p{number}", team, gpu=2).obj() for number, team in enumerate(teams)]
+    cordoned = [make_node("spare").unschedulable().obj()]
+    notes = replayed((0, "add", [*CONTENDED[:3], *pods]), (10, "add", cordoned), (20, "delete", cordoned))
+    assert ("node spare is cordoned" in notes) == warns
+
+
+def test_a_replay_names_a_job_whose_gates_stay():
+    gated = lone("p", gpu=1).gate("later").obj()
+    assert "pod/default/p has scheduling gates" in replayed((0, "add", [*CONTENDED, queue("c"), gated]))
 
 
 def jobs(queues, gpus=1, count=16):
@@ -152,6 +287,45 @@ def test_capacity_warns_if_no_queue_has_a_share_to_reclaim(plugins, quota, warns
     objects = [node("n0", 8), queue("a"), queue("b", **quota), *gang("a", "a", 8, 1)]
     engine, _ = play(objects, policy="drf", plugins=plugins)
     assert any("no queue has spec.deserved" in text for text in engine.warnings) is warns
+
+
+FPGA = "example.com/fpga"
+WAITS_FOR_FPGA = lone("p", "a", **{FPGA: 1})
+
+
+def with_quotas(pod, of_a, of_b):
+    cluster = make_node("n").capacity(cpu=8, gpu=8, pods=9, **{FPGA: 1}).obj()
+    queues = [make_queue("a").deserved(**of_a).obj(), make_queue("b").deserved(**of_b).obj()]
+    return [cluster, *queues, pod.obj(), lone("other", "b", gpu=9).obj()]
+
+
+@pytest.mark.parametrize(
+    ("pod", "of_a", "of_b", "plugins", "warns"),
+    [
+        (WAITS_FOR_FPGA, {"gpu": 4, "cpu": 4}, {"gpu": 4}, ["Reclaim"], True),
+        (WAITS_FOR_FPGA, {"gpu": 4}, {"gpu": 4}, [], False),
+        (WAITS_FOR_FPGA, {"gpu": 4}, {FPGA: 1}, ["Reclaim"], False),
+        (WAITS_FOR_FPGA, {"cpu": 4}, {"gpu": 4}, ["Reclaim"], False),
+        (WAITS_FOR_FPGA.node("n"), {"gpu": 4}, {"gpu": 4}, ["Reclaim"], False),
+    ],
+    ids=["no quota names it", "no Reclaim", "another quota names it", "the quota bounds no device", "the pod runs"],
+)
+def test_capacity_warns_if_a_queue_waits_for_a_device_that_it_cannot_reclaim(pod, of_a, of_b, plugins, warns):
+    engine = applied(with_quotas(pod, of_a, of_b), policy="drf", plugins=["Capacity", *plugins])
+    assert any(f"no quota names {FPGA}" in text for text in engine.warnings) == warns
+
+
+def test_a_replay_names_a_device_without_a_quota_although_nothing_waits_for_it_at_its_end():
+    objects = with_quotas(lone("p", "a", **{FPGA: 2}), {"gpu": 4}, {"gpu": 4})
+    events = (0, "add", objects), (10, "delete", objects[-2:])
+    assert f"no quota names {FPGA}" in replayed(*events, policy="drf", plugins=["Capacity", "Reclaim"])
+
+
+def test_a_quota_of_one_device_and_cpus_gives_no_other_device():
+    engine = applied(with_quotas(WAITS_FOR_FPGA, {"gpu": 4, "cpu": 4}, {}), policy="drf", plugins=["Capacity"])
+    watch = engine.share_watch()
+    deserved = dict(zip(watch.accounts.names, watch.deserved("a"), strict=True))
+    assert (deserved[FPGA], deserved["memory"]) == (0, inf)
 
 
 def test_a_queue_deserves_all_its_pods_although_its_department_has_no_gpu_left():

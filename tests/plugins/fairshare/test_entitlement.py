@@ -139,6 +139,7 @@ def test_k12_a_capability_is_inherited_and_guarantees_of_siblings_are_left_to_th
     tree = build_tree(quotas, {}, CLUSTER)
     assert tree["p"].real_capability == Amounts(6000, UNLIMITED, {"gpu": 2000})
     assert tree["a"].real_capability.cpu == 4000
+    assert build_tree([Quota("root"), Quota("a", guarantee=amounts("1c"))], {}, CLUSTER)["root"].guarantee.cpu == 1000
     assert tree["b"].real_capability == Amounts(5000, 2**30, {"gpu": 2000})
 
 

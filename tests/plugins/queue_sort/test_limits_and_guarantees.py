@@ -75,6 +75,16 @@ def test_preemption_takes_only_what_another_queue_holds_beyond_its_guarantee(sor
     assert preempted(sort, queues, urgent("b", 3, as_gang)) == 0
 
 
+@pytest.mark.parametrize("arguments", [{}, {"Capacity": {"hierarchical": True}}], ids=["flat", "hierarchy"])
+def test_the_pods_of_a_deleted_queue_have_no_guarantee(arguments):
+    config = sorted_by("Priority", "Capacity", without_pre_filter="Capacity", **arguments)
+    queues = queue("a", guarantee=4), queue("b", guarantee=4)
+    engine, _ = play([node("n", 8), *queues, *gang("low", "a", 8, 1)], config=config)
+    engine.delete(queue("a"))
+    engine.apply(urgent("b", 5, as_gang=True))
+    assert victims(engine.run()) == {"low": 5}
+
+
 def test_a_guarantee_does_not_protect_a_job_from_its_own_queue():
     assert preempted("Proportion", [queue("a", guarantee=8)], urgent("a", 3, True)) == 3
 
