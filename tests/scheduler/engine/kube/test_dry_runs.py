@@ -6,6 +6,7 @@ from attrs import evolve
 from gangsched import Engine, Scheduler
 from gangsched.engine.inspection import Inspector
 from tests.scheduler.engine.kube.cycles.harness import Cluster, leaf, node, pod, pods
+from tests.scheduler.engine.kube.cycles.test_walk_steps import WITHOUT_PLACEMENTS
 from tests.scheduler.engine.kube.test_permit_wait import cluster, held, waiting
 
 SAMPLING = {
@@ -41,7 +42,7 @@ def engine_with(objects, **options):
 @pytest.mark.parametrize("objects", JOBS.values(), ids=JOBS)
 def test_the_next_cycle_is_the_same_after_dry_runs(objects, tracing):
     asked, untouched = (engine_with(objects, tracing=tracing) for _ in range(2))
-    for dry_run in DRY_RUNS:
+    for dry_run in (*DRY_RUNS, Scheduler.evaluate):  # a rehearsal takes the steps that an evaluation has left
         dry_run(asked.core, asked.core.peek())
         asked.core._check()
     report, expected = asked.step(), untouched.step()
@@ -72,6 +73,13 @@ def test_a_plugin_can_allow_a_waiting_pod_after_a_dry_run(dry_run):
     waiting(engine)["p"].allow("Hold")
     engine.run_ready()
     assert "default/p" in engine.bindings
+
+
+def test_an_evaluation_says_that_a_failed_gang_keeps_no_pod():
+    result = Cluster(node("n", cpu=1), leaf("g", 2), pods("g", 2), gates=WITHOUT_PLACEMENTS).core.evaluate(
+        leaf("g").key
+    )
+    assert (len(result.found()), result.any_scheduled) == (1, False)
 
 
 def test_a_watcher_is_called_before_each_choice_and_gets_its_outcome():

@@ -341,6 +341,15 @@ def test_a_group_is_marked_at_once_although_a_stranger_waits():
     assert group_condition(engine) == ["True"]
 
 
+def test_the_end_of_a_groups_waits_has_the_attempt_of_its_first_pod():
+    engine = cluster(make_pod_group("g").min_count(1).obj(), held("retried", gpus=4).in_group("g").obj())
+    engine.apply(node("large", gpus=4), held("late").in_group("g").obj())
+    engine.run_until("10s")
+    for name in ("retried", "late"):
+        waiting(engine)[name].allow("Hold")
+    assert engine.step().attempt == 2
+
+
 def test_a_group_whose_pods_time_out_is_not_marked():
     engine = cluster(*gang())
     engine.run()
@@ -411,6 +420,13 @@ def test_a_copy_carries_out_what_a_plugin_has_just_asked_for(request_of, entity,
     engine = cluster(held().obj(), make_pod("large").requests(gpu=4).obj())
     request_of(engine)
     assert engine.fork().step().pods[f"default/{entity}"].node == node_name
+
+
+def test_a_copy_reports_a_timeout_that_the_original_has_not_reported_yet():
+    engine = cluster(held().obj())
+    engine.advance(20)
+    report = engine.fork().step()
+    assert (report.entity, report.ends_waits) == ("pod/default/p", True)
 
 
 def test_a_copy_takes_the_answer_to_an_open_binding_with_the_pods_state():

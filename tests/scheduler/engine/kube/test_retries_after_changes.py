@@ -64,6 +64,20 @@ def test_on_release_retries_a_gang_that_loses_a_member_during_its_cycle():
     assert engine.core.peek() == leaf("g").key
 
 
+def test_an_object_without_an_event_lets_backfill_look_at_the_clock_again():
+    def limited(name, cpu, limit):
+        return make_pod(name).requests(cpu=cpu).annotation("gangsched.dev/time-limit", limit).obj()
+
+    engine = Engine(policy="easy")
+    engine.apply(node("n", cpu=8), limited("a", 4, "10m"), limited("b", 2, "20m"))
+    engine.apply(limited("wide", 6, "5m"), limited("small", 2, "2h"))
+    engine.run_until("30m")  # a and b have overrun, so small no longer seems to delay wide
+    assert "default/small" not in engine.bindings
+    engine.core.add(NAMESPACE)
+    engine.run_ready()
+    assert "default/small" in engine.bindings
+
+
 def half_of_the_gpus(name, queue):
     return make_pod(name).requests(gpu=4).in_queue(queue)
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from gangsched import Scheduler, default_config
+from gangsched import Engine, Scheduler, default_config
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.handle import Handle
 from gangsched_framework.objects import ClusterObject, Pod
@@ -123,3 +123,41 @@ def test_a_child_that_fails_unreserves_only_its_own_pods() -> None:
     children = [leaf("a", 1, "R"), leaf("b", 2, "R"), leaf("c", 1, "R"), *pods("a", 1), *pods("b", 2), *pods("c", 1)]
     Cluster(node("n", cpu=2), inner("R", 2), children, plugins=[("reserve", Bookkeeper, {"heard": heard})]).cycle()
     assert heard[:4] == [("reserve", "a-0"), ("reserve", "b-0"), ("unreserve", "b-0"), ("reserve", "c-0")]
+
+
+def test_the_filters_of_a_member_see_the_state_of_its_placement() -> None:
+    has_placement: list[bool] = []
+
+    class Looks:
+        def filter(self, state: CycleState, pod: Pod, node: object) -> None:
+            has_placement.append(state.placement is not None)
+
+    engine = Engine(plugins=[Looks])
+    engine.apply(node("n"), leaf("g", 2), pods("g", 2))
+    engine.step()
+    assert has_placement == [True, True]
+
+
+class Stateful:
+    """Notes what each call finds in the cycle state. The accelerators may choose nodes beside it."""
+
+    def __init__(self) -> None:
+        self.calls: list[tuple[object, ...]] = []
+
+    def reserve(self, state: CycleState, pod: Pod, node_name: str) -> None:
+        self.calls.append((pod.name, node_name, state.placement is None, state.read("Stateful/owner")))
+        state.write("Stateful/owner", pod.name)
+
+    def unreserve(self, state: CycleState, pod: Pod, node_name: str) -> None: ...
+
+
+@pytest.mark.parametrize("topology", ["", "rack"])
+def test_each_member_is_reserved_on_trial_and_again_to_bind_with_a_state_of_its_own(topology: str) -> None:
+    size, plugin = 12, Stateful()
+    engine = Engine(plugins=[plugin])
+    engine.apply(node("a", size, rack="1"), node("b", 1, rack="2"), leaf("g", size, topology=topology), pods("g", size))
+    engine.step()
+    trial, binding = plugin.calls[-2 * size : -size], plugin.calls[-size:]
+    placed = [(key.partition("/")[2], where) for key, where in engine.bindings.items()]
+    assert [call[:3] for call in trial] == [(name, where, False) for name, where in placed]
+    assert binding == [(name, where, True, name) for name, where in placed]

@@ -3,11 +3,12 @@
 from datetime import timedelta
 
 import pytest
+from attrs import evolve
 
 from gangsched import Bind
 from gangsched_framework.api import wait
 from gangsched_framework.testing import make_node
-from tests.claim_manifests import claim, cluster, gang, gpus, outcome, pod
+from tests.claim_manifests import claim, claim_template, cluster, gang, gpus, outcome, pod
 
 ONE_DEVICE = (gpus("n1", 0), claim("first"), claim("second"))
 RIVAL = pod("rival", claims=["second"])
@@ -63,6 +64,14 @@ def test_a_binding_keeps_its_device_if_a_node_arrives_during_the_cycle(members):
     assert isinstance(cycle.submit().pods["default/p"], Bind)
     engine.apply(RIVAL)
     assert engine.step().pods["default/rival"].node is None
+
+
+def test_a_waiting_pod_that_gains_a_claim_template_gets_its_claim():
+    engine = cluster(gpus("n2", 0), claim_template("one"), pod("p", template="one"), pod("q", cpu=99))
+    with_template, waiting = engine.core.pod("default/p"), engine.core.pod("default/q")
+    engine.delete(with_template)
+    engine.core.update(evolve(waiting, spec=with_template.spec))
+    assert outcome(engine, "q") == "n2"
 
 
 def test_a_pod_of_volcano_whose_binding_fails_gives_back_its_node_and_its_device():

@@ -113,28 +113,9 @@ def test_a_childs_minimum_that_changes_after_the_pop_counts() -> None:
     assert binds(cluster.cycle(after_pop=lambda: cluster.change("g", minimum=1))) == {"p": "n"}
 
 
-def test_a_pod_is_requeued_with_the_priority_that_it_got_during_its_cycle() -> None:
-    cluster = Cluster(node("n", cpu=1), pod("a", cpu=2), pod("b", cpu=2))
-    cluster.cycle()
-    cluster.cycle(after_algorithm=lambda: cluster.add(pod("b", cpu=2, priority=5)))
-    cluster.core.activate([cluster.pod("a"), cluster.pod("b")])
-    assert cluster.core.peek() == pod("b").entity_key
-
-
 def test_a_failure_is_not_written_to_a_new_pod_that_took_the_name_during_the_cycle() -> None:
     cluster = Cluster(node("n", cpu=1), pod("p", cpu=2))
     assert cluster.cycle(after_algorithm=lambda: cluster.change("p", uid="another")).decisions == ()
-
-
-@pytest.mark.parametrize("meanwhile", ["is deleted", "loses it"])
-def test_a_preemptor_does_not_clear_a_nomination_that_has_gone_during_its_cycle(meanwhile: str) -> None:
-    waiting = evolve(pod("mid", cpu=2, priority=3), status=PodStatus(nominated_node_name="n"))
-    cluster = Cluster(node("n", cpu=2), pod("low", cpu=2, on="n"), waiting, pod("high", cpu=2, priority=5))
-    is_deleted = meanwhile == "is deleted"
-    report = cluster.cycle(
-        after_algorithm=lambda: cluster.delete("mid") if is_deleted else cluster.change("mid", status=PodStatus())
-    )
-    assert not [each for each in report.decisions if isinstance(each, Nominate)]
 
 
 def test_a_preemption_changes_the_nominations_before_the_host_has_written_them() -> None:

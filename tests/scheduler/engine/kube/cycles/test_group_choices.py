@@ -66,6 +66,12 @@ def test_the_second_pass_tries_the_children_beyond_the_minimum_each_as_a_whole()
     assert groups(report) == {"root": "Success", "a": "Success", "b": "Success", "c": "Unschedulable", "d": "Success"}
 
 
+def test_the_second_pass_tries_a_child_beyond_the_minimum_greedily() -> None:
+    tree = [inner("root", 1), leaf("a", 1, "root"), inner("b", 2, "root"), leaf("x", 1, "b"), leaf("y", 1, "b")]
+    report = Cluster(node("n", cpu=3), tree, pods("a", 1), pods("x", 2), pods("y", 1), groups=DOUBLE).cycle()
+    assert tried(report) == ["a-0", "x-0", "x-1", "y-0"]
+
+
 def test_a_group_whose_minimum_runs_already_gets_nothing_in_the_first_pass() -> None:
     tree: list[ClusterObject] = [inner("root", 2), leaf("a", 1, "root"), leaf("b", 1, "root")]
     waiting = [*pods("a", 1, on="n"), *pods("a", 2, start=1), *pods("b", 1)]

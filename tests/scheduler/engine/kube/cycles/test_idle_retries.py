@@ -13,7 +13,7 @@ from gangsched.engine.scheduler import Scheduler
 from gangsched.host.default import Host
 from gangsched_framework.testing import make_pod
 from gangsched_plugins.default_registry import default_registry
-from tests.scheduler.engine.kube.cycles.harness import leaf, node, pod
+from tests.scheduler.engine.kube.cycles.harness import Cluster, leaf, node, pod
 from tests.scheduler.why import manifests as short
 
 END = 60 * SECOND
@@ -93,3 +93,8 @@ def test_a_succeeded_member_that_completes_the_minimum_starts_a_waiting_gang_at_
     engine.apply(make_pod("done").in_group("g").phase("Succeeded").obj())
     engine.run_until(111 * SECOND)
     assert engine.bindings == {"default/p": "n"}
+
+
+def test_without_idle_no_retry_is_skipped_and_cycles_count_from_one() -> None:
+    core = Cluster(pod("p")).core
+    assert (core.step().cycle, core.idle_retries, core.has_retry_to_run) == (1, 0, False)

@@ -11,8 +11,8 @@ from attrs import evolve
 
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource
 from gangsched_framework.objects import QUEUE_NAME, Condition, Pod, PodStatus, Queue
-from gangsched_framework.status import Status, unresolvable
-from tests.scheduler.engine.kube.cycles.harness import Cluster, inner, leaf, node, pod
+from gangsched_framework.status import Status, error, unresolvable
+from tests.scheduler.engine.kube.cycles.harness import Cluster, ReserveByPod, inner, leaf, node, pod
 
 RESOURCES = Resource.ASSIGNED_POD, Resource.POD_GROUP, Resource.COMPOSITE_POD_GROUP, Resource.QUEUE, Resource.NODE
 
@@ -107,3 +107,17 @@ def test_a_change_of_what_a_queue_requests_sends_a_queue_update(
     heard.clear()
     change(cluster)
     assert heard.count("Queue Update") == count
+
+
+class FailsPreBind(ReserveByPod):
+    def pre_bind(self, state: object, pod: Pod, node_name: str) -> Status:
+        return error("down")
+
+
+def test_a_pod_that_fails_at_pre_bind_announces_its_node_as_freed() -> None:
+    heard: list[str] = []
+    plugins = [("filter", Hearing, {"heard": heard.append}), ("preBind", FailsPreBind, {})]
+    cluster = Cluster(node("n"), pod("parked"), pod("second"), plugins=plugins)
+    cluster.cycle()
+    cluster.cycle()
+    assert heard == ["AssignedPod Delete"]
