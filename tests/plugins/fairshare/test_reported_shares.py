@@ -106,6 +106,14 @@ def test_hdrf_entitles_a_queue_to_its_part_of_each_level_among_those_with_pods()
     assert [part / 1000 for part in parts] == [6, 3, 3, 0]
 
 
+def test_a_queue_whose_path_ends_at_a_department_counts_with_weight_1_in_it():
+    queues, pods = (at("m/a", "1/2"), at("m", "1")), (waiting("a", 1), waiting("m", 1))
+    engine = engine_with(node("n", 12), queues, pods, policy="hdrf")
+    order = engine.core.frameworks["default-scheduler"].fair_order
+    (entitlement,) = order.entitling.entitlements(order.account("a"))
+    assert entitlement.amounts[order.accounts.names.index(GPU)] / 1000 == 12 * 2 / (2 + 1)
+
+
 def test_the_hierarchy_is_divided_again_when_a_node_or_a_queue_changes():
     queues = at("east/a", "1/1"), at("west/b", "1/1")
     engine = engine_with(node("n", 8), queues, waiting("a"), waiting("b"), policy="hdrf")

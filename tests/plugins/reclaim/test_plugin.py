@@ -6,8 +6,8 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, Evict, GangschedError, RecordEvent, SetCondition, replay_trace
-from tests.plugins.queue_sort.elastic import by_job, decisions, gang, node, play, queue, sorted_by, victims
-from tests.plugins.reclaim.borrowers import RETRIES, TWO_QUEUES, evicted, owned, reclaim, single, stop_slowly
+from tests.plugins.queue_sort.elastic import by_job, composite, decisions, gang, node, play, queue, sorted_by, victims
+from tests.plugins.reclaim.borrowers import RETRIES, TWO_QUEUES, evicted, owned, reclaim, running, single, stop_slowly
 
 SECOND = 10**9
 BORROWER = owned(gang("old", "a", 8, 1, priority=100))
@@ -199,6 +199,17 @@ def test_a_replays_table_tells_a_reclaim_from_a_preemption(tmp_path):
     assert [(row["by_queue"], row["reclaims_for"]) for row in run.evictions] == [("b", "b"), ("a", None)]
     stored = csv.reader((tmp_path / "evictions.csv").read_text().splitlines())
     assert [row[-1] for row in stored] == ["reclaims_for", "b", ""]
+
+
+@pytest.mark.parametrize(("held", "first"), [(8, "new-runs"), (16, "new-idle")], ids=["two turns", "one turn"])
+def test_a_tree_keeps_the_order_of_its_children_if_it_reclaims_no_more_than_a_turn(held, first):
+    """A turn is an eighth of the running pods, and it begins with the children that run."""
+    cluster = [node("full", held), *(node(f"n{at}", 1) for at in range(3)), queue("a"), queue("b", weight=100)]
+    borrower = owned(running(gang("old", "a", 3, 1), "n0", "n1", "n2"))
+    grows = running(gang("new-runs", "b", held + 2, held + 1), *["full"] * held)
+    tree = [*composite("new", "b", 2), *gang("new-idle", "b", 1, 1), *grows]
+    engine, _ = reclaim([*cluster, *borrower], tree)
+    assert by_job([pod for pod, on in engine.bindings.items() if on == "n0"], depth=2) == {first: 1}
 
 
 def test_a_nominated_gang_binds_its_turn_before_it_asks_for_more():
