@@ -106,8 +106,9 @@ def test_hdrf_entitles_a_queue_to_its_part_of_each_level_among_those_with_pods()
     assert [part / 1000 for part in parts] == [6, 3, 3, 0]
 
 
-def test_a_queue_whose_path_ends_at_a_department_counts_with_weight_1_in_it():
-    queues, pods = (at("m/a", "1/2"), at("m", "1")), (waiting("a", 1), waiting("m", 1))
+@pytest.mark.parametrize("its_jobs", [1, 3])
+def test_a_queue_whose_path_ends_at_a_department_counts_with_weight_1_in_it(its_jobs):
+    queues, pods = (at("m/a", "1/2"), at("m", "1")), (waiting("a", 1), waiting("m", its_jobs))
     engine = engine_with(node("n", 12), queues, pods, policy="hdrf")
     order = engine.core.frameworks["default-scheduler"].fair_order
     (entitlement,) = order.entitling.entitlements(order.account("a"))
