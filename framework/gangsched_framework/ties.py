@@ -107,6 +107,13 @@ class Ties:
         job = (obj.group_key or obj.entity_key) if isinstance(obj, Pod) else obj.key
         return self.ranks.get(job, 0)
 
+    def arrival(self, job: Pod | Group) -> tuple[int, int]:
+        """Return a key for when the job came. Of equal victims, the one with the highest key is evicted first.
+
+        A dump lists its jobs by name, but states when each was created. So that time counts under either ``jobOrder``.
+        """
+        return job.creation_timestamp if self.has_dump else 0, self.rank(job)
+
     def session_rank(self, obj: Pod | Group) -> int:
         """Return the rank for a Volcano session. The real Volcano orders the jobs of one second by name."""
         return self.rank(obj) if self.in_sessions else 0
@@ -120,10 +127,11 @@ class Ties:
         """
         if entity.stamp:
             return _FAILED_POD if isinstance(entity, QueuedPodInfo) else _FAILED_TREE, entity.stamp
-        is_added = self.has_dump and _is_added_to_dump(entity)
-        if self.by_arrival:
-            return (self.rank(entity.source) + (_ADDED_TO_DUMP if is_added else 0),)
-        return (1,) if is_added else ()
+        if not self.has_dump:
+            return (self.rank(entity.source),) if self.by_arrival else ()
+        if _is_added_to_dump(entity):
+            return (_ADDED_TO_DUMP + self.rank(entity.source),) if self.by_arrival else (1,)
+        return self.arrival(entity.source) if self.by_arrival else ()
 
     def then_by_rank(self, job_key: Callable[[Job], tuple[Any, ...]]) -> Callable[[Job], tuple[Any, ...]]:
         """Return a fair sort's key for jobs, with their ranks as the last item."""

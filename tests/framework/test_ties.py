@@ -199,6 +199,31 @@ def test_the_jobs_of_a_dump_go_before_one_that_a_user_has_added(job_order):
     assert running(engine) == ["real"]
 
 
+def dumped_pod(name, minute, *, runs):
+    """A pod of 2 CPUs that a cluster created in this minute. All that run have started in one second."""
+    manifest = dumped(pod_manifest(name, cpu="2", **({"nodeName": "n"} if runs else {})))
+    manifest["metadata"]["creationTimestamp"] = f"2026-03-01T09:0{minute}:00Z"
+    status = {"phase": "Running", "startTime": "2026-03-01T09:10:00Z"} if runs else {"phase": "Pending"}
+    return manifest | {"status": status}
+
+
+@pytest.mark.parametrize("job_order", ["name", "arrival"])
+def test_of_equal_victims_in_a_dump_the_youngest_goes(job_order):
+    engine = Engine(job_order=job_order)
+    engine.apply([dumped(node_manifest("n")), dumped_pod("a", 7, runs=True), dumped_pod("z", 2, runs=True)])
+    engine.apply(make_pod("urgent").requests(cpu=2).priority(10).obj())
+    engine.run()
+    assert list(engine.host.evicted) == ["default/a"]
+
+
+@pytest.mark.parametrize("job_order, first", [("name", "a"), ("arrival", "z")])
+def test_the_waiting_jobs_of_a_dump_have_arrived_when_they_were_created(job_order, first):
+    engine = Engine(job_order=job_order)
+    engine.apply([dumped(node_manifest("n", cpu="2")), dumped_pod("a", 7, runs=False), dumped_pod("z", 2, runs=False)])
+    engine.run_ready()
+    assert running(engine) == [first]
+
+
 def test_a_scheduler_without_a_host_follows_its_settings():
     core = Scheduler.from_config(default_config(), settings=Settings(job_order="arrival"))
     for obj in (*job("gang", "c"), *job("pod", "a")):
