@@ -157,6 +157,18 @@ def test_among_equal_victims_the_job_that_came_last_goes_first(victims, preempto
     assert running(engine) == [*survivors, "urgent"]
 
 
+def test_a_trees_children_are_equal_victims_in_whatever_order_they_were_written():
+    engine = cluster(gpus=2, job_order="arrival")
+    engine.apply(make_composite_pod_group("tree").min_group_count(1).obj())
+    for child in "ba":
+        engine.apply(make_pod_group(child).parent("tree").min_count(1).obj())
+        engine.apply(make_pods(1, child).requests(gpu=1).in_group(child).obj())
+    engine.run_ready()
+    engine.apply(job("pod", "urgent", priority=10))
+    engine.run()
+    assert running(engine) == ["a", "urgent"]
+
+
 def test_among_equal_gangs_that_go_whole_the_last_one_goes():
     engine = cluster(gpus=6, job_order="arrival")
     for name in "cab":
