@@ -6,9 +6,9 @@ nothing else recorded their order, names would decide what time decides in a clu
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Literal
 
 from attrs import define, field
 
@@ -16,9 +16,6 @@ from gangsched_framework.infos import QueuedPodInfo, QueueingParams
 from gangsched_framework.objects import EntityKey, Group, Pod
 from gangsched_framework.saved_state import State
 from gangsched_framework.uids import is_server_uid
-
-if TYPE_CHECKING:
-    from gangsched_framework.waiting_job import Job
 
 JobOrder = Literal["name", "arrival"]
 """The setting ``jobOrder``: what decides between jobs that arrive at one instant, and between equal victims."""
@@ -132,12 +129,6 @@ class Ties:
         if _is_added_to_dump(entity):
             return (_ADDED_TO_DUMP + self.rank(entity.source),) if self.by_arrival else (1,)
         return self.arrival(entity.source) if self.by_arrival else ()
-
-    def then_by_rank(self, job_key: Callable[[Job], tuple[Any, ...]]) -> Callable[[Job], tuple[Any, ...]]:
-        """Return a fair sort's key for jobs, with their ranks as the last item."""
-        if not self.by_arrival:
-            return job_key
-        return lambda job: (*job_key(job), self.rank(job.source))
 
     # --- fork and checkpoint ------------------------------------------------------------------------------------------
 

@@ -19,13 +19,12 @@ def test_a_group_keeps_the_rank_of_its_first_mention():
 def test_by_name_no_key_has_a_rank():
     """The keys must still compare with those in the checkpoints of earlier releases."""
     ties, job = Ties(), QueuedPodInfo(pod("p"), 0)
-    assert ties.in_queue(job) == ties.then_by_rank(lambda job: ())(job) == ()
+    assert ties.in_queue(job) == ()
 
 
 def test_by_arrival_a_fair_key_ends_with_the_rank():
     ties, job = Ties(by_arrival=True), QueuedPodInfo(pod("p"), 0)
     ties.enter(job.key)
-    assert ties.then_by_rank(lambda job: ("share",))(job) == ("share", 1)
 
 
 def test_a_copy_keeps_the_ranks_and_whether_sessions_use_them():

@@ -133,10 +133,9 @@ def test_a_flush_is_not_skipped_if_a_flushed_pod_may_still_be_backing_off():
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("job_order, expected", [(None, "abcd"), ("name", "abcd"), ("arrival", "dbca")])
-@pytest.mark.parametrize("sort", [{}, {"policy": "drf", "retry": "backoff"}], ids=["priority", "fair"])
 @pytest.mark.parametrize("route", ["same", "fork", "checkpoint"])
-def test_job_order_decides_between_the_jobs_of_one_instant(kind, job_order, expected, sort, route, tmp_path):
-    engine = cluster(job_order=job_order, **sort)
+def test_job_order_decides_between_the_jobs_of_one_instant(kind, job_order, expected, route, tmp_path):
+    engine = cluster(job_order=job_order)
     engine.apply(job(kind, "d"), job(kind, "b"))
     engine = copy_of(engine, route, tmp_path)
     engine.apply(job(kind, "c"), job(kind, "a"))

@@ -21,7 +21,7 @@ NODES = [make_node(f"n{index}").capacity(gpu=4, pods=110).obj() for index in ran
 POLICIES = {
     "kube": {},
     "on-release": {"retry": "on-release"},
-    "drf with backoff": {"policy": "drf", "retry": "backoff"},
+    "drf with preemption": {"policy": "drf", "plugins": ["Priority", "DefaultPreemption"]},
     "kueue": {"policy": "kueue"},
 }
 

@@ -112,10 +112,9 @@ class FairTenants:
         self._shares = shares
         self._order = shares.order
         self._forest = forest
-        job_key = forest.ties.then_by_rank(shares.order.job_key)
-        self._job_key: Callable[[Entity], Key] = job_key
+        self._job_key: Callable[[Entity], Key] = shares.order.job_key
         if prefix is not None:
-            self._job_key = lambda entity: prefix(entity) + job_key(entity)
+            self._job_key = lambda entity: prefix(entity) + shares.order.job_key(entity)
         self.entities: dict[EntityKey, Entity] = {}
         """In the order in which they were added."""
         self._class_of: dict[EntityKey, _Class] = {}

@@ -35,7 +35,7 @@ def first_start(engine):
     "options, expected",
     [
         ({}, "cab"),
-        ({"policy": "drf", "retry": "backoff"}, "cab"),
+        ({"policy": "drf", "job_order": "arrival"}, "cab"),
         ({"job_order": "name"}, "abc"),
         ({"config": BY_NAME}, "abc"),
         ({"config": load_config(CONFIG, job_order="name")}, "abc"),
@@ -155,6 +155,7 @@ class ThenSequence:
         ("name", {"policy": "fifo"}, "cab", "ArrivalSort breaks ties by arrival"),
         ("name", {"retry": "on-release"}, "cab", "retry: on-release breaks ties by arrival"),
         ("name", {"policy": "kueue"}, "cab", "does not apply to Kueue"),
+        ("arrival", {"policy": "drf", "retry": "backoff"}, "abc", "as Volcano does; use retry: on-release"),
         ("arrival", {"policy": "volcano"}, "abc", "does not apply to Volcano's sessions"),
         ("arrival", {"plugins": [Constant], "retry": "backoff"}, "abc", "sort_key ends with job.sequence"),
         ("arrival", {"policy": "drf", "plugins": ["Reclaim"]}, "cab", "does not choose between Reclaim's victims"),

@@ -20,8 +20,13 @@ def ignored_by_profile(config: SchedulerConfig, profile: Framework) -> Iterator[
             yield f"{does_not_order}, because {sort} breaks ties by arrival"
         elif config.retry == "on-release":
             yield f"{does_not_order}, because retry: on-release breaks ties by arrival"
-    elif config.retry == "backoff" and profile.fair_order is None:
-        if sort not in (names.PRIORITY_SORT, *_SORTS_BY_ARRIVAL):
+    elif config.retry == "backoff":
+        if profile.fair_order is not None:
+            yield (
+                f"{does_not_order}, because under retry: backoff a fair sort breaks ties by name, as Volcano does; "
+                "use retry: on-release"
+            )
+        elif sort not in (names.PRIORITY_SORT, *_SORTS_BY_ARRIVAL):
             yield (
                 f"jobOrder: arrival does not apply to {sort}; under retry: backoff, names decide between its equal "
                 "keys, unless its sort_key ends with job.sequence"
