@@ -22,9 +22,10 @@ def test_by_name_no_key_has_a_rank():
     assert ties.in_queue(job) == ()
 
 
-def test_by_arrival_a_fair_key_ends_with_the_rank():
+def test_by_arrival_a_new_jobs_key_is_its_rank():
     ties, job = Ties(by_arrival=True), QueuedPodInfo(pod("p"), 0)
     ties.enter(job.key)
+    assert ties.in_queue(job) == (1,)
 
 
 def test_a_copy_keeps_the_ranks_and_whether_sessions_use_them():
