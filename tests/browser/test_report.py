@@ -55,7 +55,7 @@ def test_the_report_needs_no_network_and_names_stay_text(page, tmp_path):
 
     assert [url for url in requests if not url.startswith("data:")] == [file.as_uri()]
     assert page.locator("script, img, link, a").count() == 0
-    charts = page.locator("figure > svg").all()
+    charts = page.locator("figure > svg:visible").all()
     assert len(charts) == 7 + len(NAMES)  # each run has its own chart of the shares
     for chart in charts:
         assert chart.bounding_box()["height"] > 200
@@ -65,3 +65,4 @@ def test_the_report_needs_no_network_and_names_stay_text(page, tmp_path):
     for width in (1366, 400):
         page.set_viewport_size({"width": width, "height": 800})
         assert page.evaluate("document.documentElement.scrollWidth") <= width
+        assert page.locator("figure > svg:visible").count() == len(charts)  # one drawing of each, wide or narrow
