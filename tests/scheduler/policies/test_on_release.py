@@ -93,7 +93,7 @@ def test_strict_fifo_sets_aside_a_job_that_no_node_will_take(stuck):
 
 
 def use_the_oracle(engine):
-    settings = Settings(oracle=True, retry="on-release", groups=engine.config.group_scheduling)
+    settings = engine.config.settings(oracle=True)
     engine._build(engine.config, settings, engine.registry)
 
 
