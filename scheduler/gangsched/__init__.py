@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from gangsched.whatif.result import WhatIf
     from gangsched_framework.errors import ConfigurationError, GangschedError, GangschedWarning, InputError, PluginError
 
-__version__ = "1.3.0"
+__version__ = "1.4.0"
 
 __all__ = [
     "Bind",

@@ -124,5 +124,4 @@ def test_a_pool_of_1_3_gets_the_warning_only_if_it_may_have_cost_more_than_its_p
     replay_trace(jobs, pool="0..2x8gpu", price="gpu=1", policy="fifo", out=folder, quiet=True)
     assert named(read_run(folder).warnings) is None
     edit(folder / "run.json", lambda run: run.update(gangsched="1.3.0"))
-    edit(folder / "summary.json", lambda summary: summary["definitions"].update(cost_per_day="Another one."))
     assert named(read_run(folder).warnings) == (figures and ("1.3.0", figures))
