@@ -13,6 +13,7 @@ from tests.scheduler.replay.traces import HEADER, add, group, node, pod, write
 
 CONFIG = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
 BY_NAME = CONFIG | {"jobOrder": "name"}
+TABLE_KEEPS_ITS_ORDER = "jobOrder: name does not reorder a job table's rows that have one time and one namespace"
 NODE = node("n", cpu="4")
 PODS = [pod(name, cpu="4", duration="100s") for name in "cab"]
 BURST = [HEADER, add(0, NODE), *(add(10, each) for each in PODS)]
@@ -178,4 +179,16 @@ def test_a_sort_of_ones_own_keeps_the_order_of_arrival_if_the_advice_is_followed
 def test_a_job_table_says_that_it_does_not_go_by_name():
     replay = noted([row("z"), row("a")], nodes="1x8gpu", job_order="name")
     assert [job["name"] for job in sorted(replay.whole_jobs, key=lambda job: job["placed"])] == ["z", "a"]
-    assert replay.warnings == ["jobOrder: name does not apply to a job table, whose rows of one time keep their order"]
+    assert replay.warnings == [TABLE_KEEPS_ITS_ORDER]
+
+
+@pytest.mark.parametrize("job_order, first", [("arrival", "z"), ("name", "a")])
+def test_a_job_table_in_several_namespaces_goes_by_them_only_if_it_is_told_to(tmp_path, job_order, first):
+    whole_node = {"min": {"nvidia.com/gpu": 8}}
+    quota = {"apiVersion": "scheduling.x-k8s.io/v1alpha1", "kind": "ElasticQuota", "spec": whole_node}
+    quotas = [quota | {"metadata": {"name": name, "namespace": name}} for name in "za"]
+    queues, rows = tmp_path / "quotas.json", [row(name, queue=name) for name in "za"]
+    queues.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": quotas}))
+    replay = noted(rows, nodes="1x8gpu", queues=queues, plugins=["CapacityScheduling"], job_order=job_order)
+    assert min(replay.whole_jobs, key=lambda job: job["placed"])["name"] == first
+    assert (TABLE_KEEPS_ITS_ORDER in replay.warnings) == (job_order == "name")
