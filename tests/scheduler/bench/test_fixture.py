@@ -123,7 +123,7 @@ class Sleeps:
 
 def test_it(gangsched_benchmark):
     node = make_node("n").capacity(pods=99).obj()
-    gangsched_benchmark(node, *make_pods(40).obj(), plugins=[Sleeps], rounds=2, limit=0.2)
+    gangsched_benchmark(node, *make_pods(40).obj(), plugins=[Sleeps], rounds=5, limit=0.2)
 """
 
 
@@ -136,8 +136,9 @@ def test_a_slower_plugin_fails_the_comparison_although_both_runs_reach_the_limit
 
     (tmp_path / "test_it.py").write_text(SLEEPY)
     assert run("0.01", "--benchmark-autosave").returncode == 0
-    slower = run("0.08", "--benchmark-compare", "--benchmark-compare-fail=median:25%")
-    assert slower.returncode != 0
+    # Not the median: if a busy machine stalls a round at its first pod, the estimate multiplies that stall by 40.
+    slower = run("0.08", "--benchmark-compare", "--benchmark-compare-fail=min:25%")
+    assert slower.returncode != 0, slower.stdout
     assert "Performance has regressed" in slower.stdout + slower.stderr
 
 
