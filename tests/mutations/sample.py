@@ -17,7 +17,8 @@ from pathlib import Path
 
 from tests.locate import ROOT
 from tests.mutations.mutants import SWITCHES, SWITCHES_SOURCE, mutants_of, with_switches
-from tests.mutations.run import SOURCES
+
+SOURCES = ("scheduler", "framework", "plugins", "queue")
 
 
 def parse_files(root, paths):
