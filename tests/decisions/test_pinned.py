@@ -1,0 +1,19 @@
+"""No decision changes unnoticed. The pinned starts are not right answers: they are what users get today."""
+
+import pytest
+
+from tests.decisions.pinned import REWRITE, RUNS, pinned, played
+
+
+@pytest.mark.parametrize("route, policy", RUNS)
+def test_each_job_starts_as_pinned(route, policy):
+    expected = pinned()[route, policy]
+    for job, starts in played(route, policy).items():
+        assert starts == expected[job], (
+            f"route {route}, policy {policy}: the first job that moved is {job}, "
+            f'from "{expected[job]}" to "{starts}". If you mean that, name it in the changelog and run: {REWRITE}'
+        )
+
+
+def test_every_route_and_preset_is_pinned():
+    assert list(pinned()) == RUNS, f"run: {REWRITE}"
