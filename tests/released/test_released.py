@@ -76,7 +76,7 @@ def run_program(case, monkeypatch):
         *("0.1.0/policy-presets", "0.1.0/supplied-plugins", "0.1.0/why-and-whatif", "0.2.0/presets-and-tables"),
         *("0.3.0/studies", "0.5.0/goals-and-markdown", "0.6.0/lost-work", "0.6.0/queue-check", "0.7.0/event-forms"),
         *("0.8.0/turns-and-reclaim", "0.9.0/grove-and-dynamo", "1.0.0/ages", "1.0.0/changes-at-a-time"),
-        *("1.3.0/later-waits", "1.3.0/plugins", "1.3.0/sweep-cache"),
+        *("1.3.0/later-waits", "1.3.0/plugins", "1.3.0/sweep-cache", "1.4.0/job-order", "1.4.0/sweep-cache"),
     ]
 )
 @cases_with("python")
