@@ -15,7 +15,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 STEP = re.compile(
-    r"(?:Save this as `(?P<file>[^`]+)`:\s+)?^```python\n(?P<python>.*?)^```"
+    r"Save this as `(?P<file>[^`]+)`:\s+^```\w+\n(?P<content>.*?)^```"
+    r"|^```python\n(?P<python>.*?)^```"
     r"|^\$ (?P<console>[^\n]+)"
     r"|`(?P<inline>(?:pip install \w|pytest )[^`]*)`",
     re.DOTALL | re.MULTILINE,
@@ -26,7 +27,7 @@ def commands(readme: str) -> Iterator[list[str]]:
     """Yield the README's commands and programs in order, and save its files on the way."""
     for step in STEP.finditer(readme):
         if step["file"]:
-            Path(step["file"]).write_text(step["python"], encoding="utf-8")
+            Path(step["file"]).write_text(step["content"], encoding="utf-8")
         elif step["python"]:
             yield ["python", "-W", "error", "-c", step["python"]]
         else:

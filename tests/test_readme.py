@@ -1,11 +1,9 @@
 """The examples of the READMEs work as printed."""
 
-import json
 import shlex
 
 import pytest
 
-from gangsched import replay_trace
 from tests.docs.pages import ROOT, assert_benchmark_shown, assert_pasted, assert_shown, blocks, follow, text_of
 from tests.scheduler.cli.command import gangsched
 
@@ -33,11 +31,11 @@ def test_the_rollback(monkeypatch):
     assert_shown(*step)
 
 
-def test_the_short_event_trace_replays():
-    (trace,) = blocks("README.md", "json")
-    replay = replay_trace([json.loads(line) for line in trace.splitlines()], "1x8gpu")
-    assert list(replay.bindings) == ["default/a"]
-    assert "warnings" not in replay.summary
+def test_the_short_event_trace_replays(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    ((_, _, result),) = follow("README.md#replay-your-own-trace")
+    assert (result.exit_code, result.stderr) == (0, "")
+    assert result.stdout.split()[:7] == ["SUBMITTED", "PLACED", "FINISHED", "pods", "1", "1", "0"]
 
 
 @pytest.mark.slow
