@@ -56,8 +56,8 @@ def nodes():
     return [node(number) for number in range(3)]
 
 
-def queues(policy):
-    return list(_kueue_queues(policy) if policy.startswith("kueue") else _volcano_queues())
+def queues(policy, quota=4):
+    return list(_kueue_queues(policy, quota) if policy.startswith("kueue") else _volcano_queues())
 
 
 def _volcano_queues():
@@ -66,7 +66,7 @@ def _volcano_queues():
         yield _manifest("scheduling.volcano.sh/v1beta1", "Queue", team, {"weight": 1}, annotations=annotations)
 
 
-def _kueue_queues(policy):
+def _kueue_queues(policy, quota):
     flavor = kueue.flavor()
     if policy == "kueue-topology":
         yield kueue.kueue("Topology", "racks", levels=[{"nodeLabel": "rack"}, {"nodeLabel": kueue.HOST}])
@@ -74,7 +74,7 @@ def _kueue_queues(policy):
     yield from (flavor, kueue.priority_class(0), kueue.priority_class(10))
     preemption = {"reclaimWithinCohort": "Any", "withinClusterQueue": "LowerPriority"}
     for team in TEAMS:
-        yield from kueue.queue(team, 4, cohortName="all", preemption=preemption)
+        yield from kueue.queue(team, quota, cohortName="all", preemption=preemption)
 
 
 def row_of(job):

@@ -57,6 +57,10 @@ def dump(policy, plugins):
             list_object(workload_of(job), minute=job.submit, owner=listed[-1])
     engine = Engine(policy=policy, plugins=plugins)
     engine.apply(listed)
+    if policy.startswith("kueue"):  # Kueue leaves a dump as it is until its queues change
+        engine.apply(queues(policy, quota=3))
+        engine.run_ready()
+        engine.apply(queues(policy))
     return _drive(engine, [], advances=True)
 
 
