@@ -99,6 +99,13 @@ def test_the_core_loads_without_the_host_the_readers_and_the_plugins():
     assert not {"gangsched_plugins", "yaml", "click"} & set(modules)
 
 
+def test_run_and_why_load_without_the_autoscaler_and_kueue():
+    program = "import sys, gangsched.cli.run, gangsched.why.ask; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert "gangsched.host.pools.controller" not in modules
+    assert [name for name in modules if name.startswith("gangsched.host.kueue")] == []
+
+
 @pytest.mark.slow
 def test_our_own_code_does_not_use_the_re_exports(graph):
     assert graph.keys() >= RE_EXPORTS
