@@ -353,3 +353,11 @@ def test_names_that_are_probably_misspelt_are_warned_about(tmp_path: Path, regis
         f"{path}:10: profiles[0].pluginConfig[0].name: "
         'there is no plugin "NodeResourceFit"; did you mean "NodeResourcesFit"?',
     )
+
+
+def test_a_warning_about_a_dict_has_its_path_once() -> None:
+    profile = {"pluginConfig": [{"name": "Nobody"}], "plugins": {"preFilter": {"disabled": [{"name": "NodePorts"}]}}}
+
+    warnings = load_config({**HEAD, "profiles": [profile]}).warnings
+
+    assert [text.count("profiles[0]") for text in warnings] == [1, 1]
