@@ -126,6 +126,7 @@ def test_the_start_may_be_written_like_the_date_of_an_event(start):
         (HEADER["start"], "2025-12-31", "from the header's start"),
         (HEADER["start"], "2026-02-30", "a day of the calendar"),
         ("2026-01-01T09:00:00Z", "09:30:00", "a time of day"),
+        (None, "2026-02-30", "a day of the calendar"),
         (None, "1:30", "a duration such as 90s"),
         (None, "P1M", "a duration such as 90s"),
         (None, timedelta(seconds=-1), "a duration such as 90s"),
@@ -134,6 +135,22 @@ def test_the_start_may_be_written_like_the_date_of_an_event(start):
 def test_a_time_without_one_meaning_is_refused(start, time, message):
     with pytest.raises(GangschedError, match=f":2: t: .*{message}"):
         waits([HEADER | {"start": start}, add(time, node("n"))])
+
+
+@pytest.mark.parametrize(
+    ("seconds", "date", "start", "created"),
+    [
+        (0, "2025-03-14", "2025-03-14T00:00:00Z", 0),
+        (0, "2026-09-14 08:00:00.5+0200", "2026-09-14T08:00:00.500000+02:00", 0),
+        (89.5, "2026-09-14T08:00:00Z", "2026-09-14T07:58:30Z", 90),
+    ],
+)
+def test_the_advised_start_keeps_the_order_and_adds_no_idle_time(seconds, date, start, created):
+    events = [add(seconds, node("n")), add(date, pod("a"))]
+    with pytest.raises(GangschedError) as error:
+        replay_trace([{"gangsched_trace": 1}, *events])
+    assert f'such as "{start}"' in str(error.value)
+    assert replay_trace([HEADER | {"start": start}, *events]).whole_jobs[0]["created"] == created
 
 
 @pytest.mark.parametrize(
