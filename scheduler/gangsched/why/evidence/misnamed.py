@@ -20,6 +20,11 @@ def misnamed_members(cluster: Cluster, key: EntityKey) -> str:
     return f"Correct the name or the namespace if {key.name} was meant: {listed(clauses)}." if clauses else ""
 
 
+def count_misnamed(cluster: Cluster, key: EntityKey) -> int:
+    """Count the groups or pods that ``misnamed_members`` names."""
+    return sum(len(members) for missing, members in cluster.jobs.orphans.items() if _is_slip_for(missing, key))
+
+
 def misnamed_children(cluster: Cluster, job: Job) -> Iterator[str]:
     """Yield the sentence of ``misnamed_members`` for each composite group of the job that has one."""
     composites = (group.key for group in job.groups if group.kind != POD_GROUP)

@@ -57,8 +57,12 @@ def test_a_gang_names_the_pod_that_misspells_it():
     group = [pod_group("chat", 3), *members("chat", 1, 1)]
     answer = of_chat(*group, *members("caht", 1))
     assert answer.details == (f"{HINT} pod/default/caht-0 names the missing podgroup/default/caht.",)
-    assert "lower-minimum" not in kinds(answer)
+    assert kinds(answer) == []
     assert bound(*group, *members("chat", 1, first=2)) == 3
+
+
+def test_a_gang_may_get_more_pods_beside_a_whole_job_of_a_similar_name():
+    assert kinds(of_chat(pod_group("chat", 3), *members("chat", 1, 1), *members("chat2", 1, 1, 1))) == ["add-members"]
 
 
 def with_tasks(key, place="labels"):
@@ -77,6 +81,22 @@ def test_pods_without_a_task_are_told_the_key_which_starts_them(place):
         "Missing by task: 2 reader.",
     ]
     assert bound(*with_tasks(TASK_NAME, place)) == 3
+
+
+@pytest.mark.parametrize(
+    ("tasks", "has_remedy"),
+    [
+        (["", "", ""], False),
+        (["reader", "", "writer"], False),
+        (["reader", "writer"], True),
+        (["writer", "writer", ""], True),
+    ],
+)
+def test_the_size_of_a_gang_changes_only_if_naming_the_tasks_would_not_start_it(tasks, has_remedy):
+    labels = [{TASK_NAME: task} if task else {} for task in tasks]
+    pods = [volcano_pods("chat", 1, first=at, labels=each)[0] for at, each in enumerate(labels)]
+    answer = of_chat(volcano_group("chat", 3, minTaskMember={"reader": 2, "writer": 1}), *pods)
+    assert ("lower-minimum" in kinds(answer)) == bool(answer.remedies) == has_remedy
 
 
 @pytest.mark.parametrize(("written", "meant"), [("ml_team", "ml-team"), ("ML", "ml")])
