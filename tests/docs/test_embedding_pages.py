@@ -13,7 +13,7 @@ import yaml
 
 from gangsched import Engine, replay_trace
 from gangsched_framework import backfill, interface, registry
-from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 from tests.docs import pages
 from tests.docs.pages import ROOT, assert_shown, follow
 from tests.scheduler.cli.command import gangsched
@@ -204,3 +204,19 @@ def test_the_built_in_case_of_the_guide(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (step,) = follow("docs/guides/benchmarking.md")
     assert_shown(*step)
+
+
+def test_the_guides_loops_read_the_report_of_a_tree_that_fails_before_its_last_child(capsys):
+    engine = Engine()
+    engine.apply(
+        make_node("n").capacity(gpu=4, pods=9).obj(), make_composite_pod_group("serve").min_group_count(2).obj()
+    )
+    for name in ("decode", "prefill"):
+        engine.apply(make_pod_group(name).parent("serve").min_count(1).obj())
+        engine.apply(make_pods(1, name).in_group(name).requests(gpu=8).obj())
+    names = {"engine": engine, "report": engine.step(), "make_pod": make_pod}
+    for block in blocks("guides/embedding.md", "python"):
+        if " in report." in block:
+            exec(block, names)
+    names["announce"](names["report"])
+    assert "podgroup/default/prefill no result -> Unschedulable" in capsys.readouterr().out
