@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
-from attrs import evolve
+from attrs import asdict, evolve
 from click.testing import CliRunner
 
 from gangsched import replay_trace
@@ -122,6 +122,13 @@ def test_a_diagnosis_names_the_limit_and_what_was_discarded():
     assert "above its capability limit of 2" in engine.explain("j-2").waiting.reason
     queue = engine.shares().queues[0]
     assert (queue.inqueue, queue.real_capability["cpu"]) == ({"cpu": 1}, 2)
+
+
+def test_a_diagnosis_can_be_written_as_json():
+    engine = cluster(None, make_pod("p").scheduler("volcano").requests(cpu=1).node_selector("zone", "x").obj())
+    assert bound(engine) == []
+    (diagnosis,) = engine.core.volcano.diagnose().values()
+    assert json.loads(json.dumps(asdict(diagnosis)))["fit_errors"]["default/p"]["nodes"] == 1
 
 
 def test_the_diagnosis_and_the_trace_say_who_vetoed():
