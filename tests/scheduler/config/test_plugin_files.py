@@ -4,6 +4,7 @@ import importlib
 import multiprocessing
 import pickle
 import shutil
+import subprocess
 import sys
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
@@ -238,6 +239,54 @@ def test_code_that_can_run_only_once_survives_an_edit_of_a_module_that_it_does_n
     plugins = compared_once("import kit.once; from wanted import NODE")
     Path("b/wanted.py").write_text("NODE = 'c'")
     assert picked(Engine(plugins=plugins)) == "c"
+
+
+def test_a_program_imports_code_that_can_run_only_once_after_a_comparison():
+    compared_once("import kit.once; NODE = kit.once.NODE = 'b'")
+    once = importlib.import_module("kit.once")
+    assert once.NODE == "b"
+    with pytest.raises(FileExistsError):
+        importlib.reload(once)
+
+
+def edits_named(caplog):
+    return [Path(text.split(" was edited")[0]).name for text in caplog.messages if "restart Python" in text]
+
+
+@pytest.mark.parametrize("first", ["plugin", "program", "another folder"])
+@pytest.mark.parametrize("module, file", [("indirect", "wanted.py"), ("kit", "kit/__init__.py")])
+def test_an_edited_module_keeps_its_old_code_and_is_named_once(first, module, file, caplog):
+    plugins = version("b", f"from {module} import NODE")
+    if first == "program":
+        sys.path.append(str(Path("b").resolve()))
+        importlib.import_module(module)
+    elif first == "another folder":
+        Engine(plugins=version("d", f"from {module} import NODE"))
+    assert (picked(Engine(plugins=plugins)), edits_named(caplog)) == ("b", [])
+    Path("b", file).write_text("NODE = 'c'")
+    assert [picked(Engine(plugins=plugins)) for _ in range(2)] == ["b", "b"]
+    assert edits_named(caplog) == [Path(file).name]
+
+
+def test_a_corrected_module_is_named_while_the_file_keeps_failing(caplog):
+    plugins = version("b", "from wanted import NODE")
+    for text in ("NOED = 'c'", "NODE = 'c'"):
+        Path("b/wanted.py").write_text(text)
+        with pytest.raises(ConfigurationError, match="cannot import name 'NODE'"):
+            Engine(plugins=plugins)
+    assert edits_named(caplog) == ["wanted.py"]
+    after_restart = f"from gangsched import Engine; Engine(plugins={plugins})"
+    assert subprocess.run([sys.executable, "-c", after_restart], check=False).returncode == 0
+
+
+def test_a_module_that_runs_its_new_code_is_not_named(caplog):
+    plugins = version("b", inside="from wanted import NODE")
+    compare("jobs.csv", "2x8gpu", policies={"own": {"plugins": plugins}}, quiet=True)
+    Path("b/wanted.py").write_text("NODE = 'c'")
+    assert picked(Engine(plugins=plugins)) == "c"
+    Path("b/wanted.py").write_text("NODE = 'd'")
+    importlib.reload(sys.modules["wanted"])
+    assert (picked(Engine(plugins=plugins)), edits_named(caplog)) == ("d", [])
 
 
 def test_a_file_that_fails_does_not_get_the_module_of_another_version():
