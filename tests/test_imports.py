@@ -84,7 +84,7 @@ def test_every_name_of_the_package_is_the_object_that_type_checkers_see():
     statements = ast.walk(ast.parse(inspect.getsource(gangsched)))
     imports = [each for each in statements if isinstance(each, ast.ImportFrom) and each.module.startswith("gangsched")]
     declared = {alias.name: each.module for each in imports for alias in each.names}
-    assert sorted(declared) == sorted(gangsched.__all__)
+    assert sorted(declared) == sorted([*gangsched.__all__, "__version__"])
     for name, module in declared.items():
         assert getattr(gangsched, name) is pkgutil.resolve_name(f"{module}:{name}")
         assert name in dir(gangsched)
@@ -95,7 +95,7 @@ def test_the_core_loads_without_the_host_the_readers_and_the_plugins():
     names = "Bind, CycleReport, GangschedError, Scheduler, Settings"
     program = f"import sys; from gangsched import {names}; print(*sys.modules)"
     modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
-    assert {name.split(".")[1] for name in modules if name.startswith("gangsched.")} == {"engine"}
+    assert {name.split(".")[1] for name in modules if name.startswith("gangsched.")} == {"_version", "engine"}
     assert not {"gangsched_plugins", "yaml", "click"} & set(modules)
 
 

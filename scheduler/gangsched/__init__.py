@@ -6,6 +6,8 @@ Start with ``Engine`` to schedule objects, or with ``replay_trace``, ``compare``
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from gangsched._version import __version__ as __version__
+
 if TYPE_CHECKING:
     from gangsched.api import Engine
     from gangsched.config import FeatureGates, SchedulerConfig, default_config, load_config
@@ -33,8 +35,6 @@ if TYPE_CHECKING:
     from gangsched.replay.run import Replay, engine_at, replay_trace
     from gangsched.whatif.result import WhatIf
     from gangsched_framework.errors import ConfigurationError, GangschedError, GangschedWarning, InputError, PluginError
-
-__version__ = "1.4.0"
 
 __all__ = [
     "Bind",

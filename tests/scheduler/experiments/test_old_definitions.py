@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from gangsched import compare, replay_trace
+from gangsched import __version__, compare, replay_trace
 from gangsched.experiments.run import read_run
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
 
@@ -125,3 +125,27 @@ def test_a_pool_of_1_3_gets_the_warning_only_if_it_may_have_cost_more_than_its_p
     assert named(read_run(folder).warnings) is None
     edit(folder / "run.json", lambda run: run.update(gangsched="1.3.0"))
     assert named(read_run(folder).warnings) == (figures and ("1.3.0", figures))
+
+
+TWO_JOBS = [{"submit": 0, "duration": seconds, "gpus": 8} for seconds in (900, 60)]
+
+
+@pytest.mark.parametrize(
+    ("release", "policy", "is_named"), [("1.3.0", "sjf", True), ("1.3.0", "fifo", False), (__version__, "sjf", False)]
+)
+def test_the_releases_are_named_if_they_and_their_decisions_differ(release, policy, is_named, tmp_path):
+    replay_trace(TWO_JOBS, "1x8gpu", policy="fifo", out=tmp_path / "before", quiet=True)
+    record = tmp_path / "before" / "run.json"
+    record.write_text(json.dumps(json.loads(record.read_text()) | {"gangsched": release}))
+    result = compare(TWO_JOBS, "1x8gpu", policy=policy, runs=[record.parent], require="queued_mean<=1x", quiet=True)
+    for shown in (" ".join(result.warnings), str(result), result.markdown()):
+        assert (f"come from gangsched {release}" in shown) == is_named
+    assert result.goals_met
+
+
+def test_a_folder_has_the_version_of_the_code_despite_stale_metadata(tmp_path, monkeypatch):
+    (tmp_path / "gangsched-1.1.0.dist-info").mkdir()
+    (tmp_path / "gangsched-1.1.0.dist-info" / "METADATA").write_text("Name: gangsched\nVersion: 1.1.0\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    replay_trace(TWO_JOBS, "1x8gpu", out=tmp_path / "run", quiet=True)
+    assert read_run(tmp_path / "run").release == __version__
