@@ -8,7 +8,7 @@ from tests.plugins.group_world import leaf, pod
 
 def test_a_group_keeps_the_rank_of_its_first_mention():
     forest = Forest()
-    forest.ties.by_arrival = True
+    forest.ties.configure(job_order="arrival", on_release=False)
     forest.add_pod(pod("member", "early"))
     forest.add_group(leaf("late"))
     forest.add_group(leaf("early"))
@@ -50,3 +50,11 @@ def test_a_job_that_only_passes_through_a_deletion_keeps_its_rank():
         ties.leave(first.key)
         ties.enter(first.key)
     assert ties.rank(first) < ties.rank(second)
+
+
+def test_reserved_stamps_lie_between_those_of_real_failures():
+    ties, before, after = Ties(), QueuedPodInfo(pod("before"), 0), QueuedPodInfo(pod("after"), 0)
+    ties.entity_failed(before)
+    first = ties.reserve_stamps(3)
+    ties.entity_failed(after)
+    assert (before.stamp, first, after.stamp) == (1, 2, 5)

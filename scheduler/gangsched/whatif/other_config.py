@@ -36,9 +36,7 @@ def under_config(engine: Simulator, state: State, config: SchedulerConfig, reade
     core.jump(engine.now)
     core.speeds = engine.core.speeds
     world = engine.core.world
-    ties = core.world.forest.ties
-    ties.has_dump = world.forest.ties.has_dump
-    ties.restore_state(world.forest.ties.export_state(), world.jobs_by_arrival())
+    core.world.forest.ties.copy_from(world.forest.ties, world.jobs_by_arrival())
     for obj in world.all_objects():
         core.add(obj)
     core.world.gpu_times.restore_state(world.gpu_times.export_state())

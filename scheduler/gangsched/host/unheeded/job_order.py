@@ -6,12 +6,13 @@ from collections.abc import Iterator
 
 from gangsched.config.model import SchedulerConfig
 from gangsched_framework.framework import Framework
+from gangsched_framework.ties import Ties
 from gangsched_plugins import names
 
 _SORTS_BY_ARRIVAL = (names.ARRIVAL_SORT, names.DURATION_SORT)
 
 
-def ignored_by_profile(config: SchedulerConfig, profile: Framework) -> Iterator[str]:
+def ignored_by_profile(config: SchedulerConfig, profile: Framework, ties: Ties) -> Iterator[str]:
     """Yield a warning if the profile's waiting jobs, or its victims, break their ties by another rule."""
     sort = profile.profile.points["queueSort"][0].name
     does_not_order = f"jobOrder: {config.job_order} does not order the waiting jobs"
@@ -26,7 +27,7 @@ def ignored_by_profile(config: SchedulerConfig, profile: Framework) -> Iterator[
                 f"{does_not_order}, because under retry: backoff a fair sort breaks ties by name, as Volcano does; "
                 "use retry: on-release"
             )
-        elif sort not in (names.PRIORITY_SORT, *_SORTS_BY_ARRIVAL):
+        elif sort not in (names.PRIORITY_SORT, *_SORTS_BY_ARRIVAL) and not ties.follow_own_key:
             yield (
                 f"jobOrder: arrival does not apply to {sort}; under retry: backoff, names decide between its equal "
                 "keys, unless its sort_key ends with job.sequence"
