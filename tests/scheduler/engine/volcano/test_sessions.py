@@ -49,6 +49,15 @@ def test_sessions_run_on_whole_seconds_and_only_after_a_change():
     assert engine.run()[0].time == 61 * SECOND
 
 
+@pytest.mark.parametrize(("minimum", "cpus", "is_void"), [(0, 99, True), (1, 99, False), (0, 1, False)])
+def test_min_resources_without_min_member_get_a_warning_if_enqueue_refuses_them(minimum, cpus, is_void):
+    spec = {"minMember": minimum, "minResources": {"cpu": cpus}}
+    group = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "PodGroup", "metadata": {"name": "j"}, "spec": spec}
+    engine = cluster(None, group, job("j")[1])
+    assert bound(engine) == ([] if minimum else ["j-0"])
+    assert any("set minMember to 1 or more" in text for text in engine.warnings) == is_void
+
+
 def test_an_sla_deadline_calls_for_a_session():
     group, pod = job("j", min_resources=amounts(cpu=99))
     group = evolve(group, annotations={**group.annotations, "sla-waiting-time": "1m"})
