@@ -20,8 +20,9 @@ def script(tmp_path, monkeypatch):
 
 
 def test_the_transcripts(script):
-    steps = [*follow(f"{PAGE}#take-turns"), *follow(f"{PAGE}#take-a-share-back")]
-    assert len(steps) == 2
+    sections = "take-turns", "take-a-share-back", "let-queues-borrow"
+    steps = [step for section in sections for step in follow(f"{PAGE}#{section}")]
+    assert len(steps) == 4
     for step in steps:
         assert_shown(*step)
 

@@ -9,6 +9,7 @@ from attrs import frozen
 from gangsched.why.causes import details
 from gangsched.why.causes.admission import below_quorum, broken_group, gated, no_scheduler
 from gangsched.why.causes.binding import waits_at_permit
+from gangsched.why.causes.borrowing import borrowing_hint
 from gangsched.why.causes.creation import not_created
 from gangsched.why.causes.eviction_loop import in_eviction_loop
 from gangsched.why.causes.hypernodes import topology_finding
@@ -141,7 +142,7 @@ TABLE: Mapping[str, Row] = {
         remedies=(raise_quota, lower_requests, add_nodes, relax_node_rules, lower_minimum),
     ),
     "queue": Row(
-        details=(*_WHERE, details.shares, details.session),
+        details=(*_WHERE, details.shares, borrowing_hint, details.session),
         remedies=(*_FOR_QUEUES, *_FOR_EVICTIONS, wait_for, add_nodes, lower_minimum),
     ),
     "capacity": Row(details=(*_WHERE, details.shares, *_OF_ROOM), remedies=(lower_min_resources, *_FOR_RESOURCES)),

@@ -19,8 +19,8 @@ SPARE = make_node("spare").capacity(gpu=8, cpu=64, pods=110)
 FOREIGN = make_pod("foreign").scheduler("other").node("spare")
 
 
-def warnings_of(*objects, policy="proportion"):
-    return "\n".join(play(objects, policy=policy)[0].warnings)
+def warnings_of(*objects, policy="proportion", **options):
+    return "\n".join(play(objects, policy=policy, **options)[0].warnings)
 
 
 @pytest.mark.parametrize(
@@ -48,6 +48,40 @@ def warnings_of(*objects, policy="proportion"):
 def test_proportion_names_a_node_or_a_job_that_takes_a_share_in_vain(objects, text):
     assert text in warnings_of(*FULL, *objects)
     assert text not in warnings_of(*FULL, *objects, policy="drf")
+
+
+@pytest.mark.parametrize("cpus", [0, 2])
+def test_a_capability_of_0_is_named_if_the_job_claims_another_resource(cpus):
+    text = warnings_of(*FULL, queue("c", capability=0), *gang("c", "c", 1, 1, gpu=1, cpu=cpus))
+    assert ("needs more than its queue's capability" in text) == bool(cpus)
+
+
+@pytest.mark.parametrize("plugins", [[], ["Reclaim"]])
+def test_if_queues_borrow_an_unusable_share_matters_only_to_reclaim(plugins):
+    text = warnings_of(*FULL, queue("c"), *gang("c", "c", 9, 9), plugins=plugins, plugin_args="Proportion.borrow=true")
+    assert ("Proportion keeps a share" in text) == bool(plugins)
+
+
+@pytest.mark.parametrize(
+    ("early_jobs", "limit", "options", "is_taken"),
+    [
+        (8, {}, {}, True),
+        (8, {}, {"full_engine": True}, True),
+        (6, {}, {}, False),
+        (8, {"capability": 4}, {}, False),
+        (8, {}, {"plugins": ["Capacity", "Reclaim"]}, False),
+        (8, {}, {"plugin_args": None}, False),
+    ],
+    ids=["job-level", "engine", "enough is free", "capability", "Reclaim", "flat"],
+)
+def test_a_guarantee_in_a_hierarchy_is_named_if_its_queue_has_waited_for_it(early_jobs, limit, options, is_taken):
+    jobs = [{"name": f"j{n}", "queue": "early", "submit": 0, "duration": 100, "gpus": 1} for n in range(early_jobs)]
+    jobs.append({"name": "late", "queue": "late", "submit": 1, "duration": 100, "gpus": 2})
+    queues = [queue("early", deserved=4, **limit), queue("late", deserved=4, guarantee=4)]
+    options = {"plugins": ["Capacity"], "plugin_args": "Capacity.hierarchical=true", **options}
+    run = replay_trace(jobs, "1x8gpu", policy="drf", queues=queues, **options)
+    assert any("hold some of its guarantee" in text for text in run.summary.get("warnings", ())) == is_taken
+    assert [job["placed"] >= 100 for job in run.whole_jobs if job["name"] == "late"] == [is_taken]
 
 
 def test_the_only_advice_for_a_cordoned_node_is_to_leave_it_out():

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import engine_at, replay_trace
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
 
@@ -45,6 +45,22 @@ def test_the_advice_ends_the_deadlock_and_keeps_a_capability(capability, started
     (text,) = (note for note in notes if "deadlock" in note)
     policy, plugins = re.search(r"--policy (\w+)", text)[1], re.findall(r"--plugin (\w+)", text)
     assert played(jobs, policy=policy, plugins=plugins, **options) == (None, started)
+
+
+@on_both_paths
+def test_the_first_advice_is_to_borrow_and_starts_every_job(full_engine):
+    (text,) = replay_trace(RIVALS, "1x8gpu", policy="proportion", full_engine=full_engine).summary["warnings"]
+    argument = re.search(r"--plugin-arg (\S+); or else ", text)[1]
+    assert played(RIVALS, plugin_args=argument, full_engine=full_engine) == (None, 2)
+
+
+@pytest.mark.parametrize("plugins", [[], ["Proportion"]])
+def test_volcanos_sessions_are_not_told_to_borrow(plugins):
+    nodes, options = [make_node("n").capacity(gpu=10, pods=110).obj()], {"policy": "volcano", "plugins": plugins}
+    texts = replay_trace(RIVALS, nodes, **options).summary["warnings"]
+    texts.append(str(engine_at(RIVALS, "1m", nodes=nodes, **options).why("a")))
+    assert any("deadlock of" in text for text in texts)
+    assert not any("Proportion.borrow" in text for text in texts)
 
 
 def test_a_job_whose_name_is_a_number_is_called_a_job():
