@@ -59,13 +59,17 @@ class Driver:
 
     def advance_to(self, time: int) -> None:
         """Move the clock. Timers fire on the way, but no cycle runs."""
+        core = self._engine.core
+        self._move_to(time, lambda target: core.advance(target - core.now))
+
+    def _move_to(self, time: int, move_core: Callable[[int], None]) -> None:
         engine = self._engine
         engine.lifecycle.reconcile()
         self._end_edits()
         while (end := engine.lifecycle.next_due()) is not None and end <= time:
-            engine.core.advance(max(0, end - engine.core.now))
+            move_core(max(end, engine.core.now))
             engine.api_server.end_due_work()
-        engine.core.advance(max(0, time - engine.core.now))
+        move_core(max(time, engine.core.now))
 
     def run_until(self, time: int, events: Callable[[], object] | None, *, may_skip: bool) -> None:
         """Play every instant up to ``time``, and call ``events`` in the one at ``time``.
@@ -144,7 +148,7 @@ class Driver:
             if (time := engine.lifecycle.next_timer(awaited_only=True)) is None:
                 break
             engine.lifecycle.check_timers(has_end=False)
-            self.advance_to(max(time, engine.core.now))
+            self._move_to(max(time, engine.core.now), engine.core._fire_timers_until)
 
     def _wait_for_retry(self, tried: Tried) -> bool:
         """Move towards the next retry. False if there is none, or if a timer that ``run`` waits for comes first.
@@ -161,7 +165,7 @@ class Driver:
         if timer is not None and core.now < timer <= due and timer not in of_gates:
             due = timer
             tried.clear()  # the timer may free a node
-        core.advance(due - core.now)
+        core._fire_timers_until(due)
         if lifecycle.next_due() is not None:
             self._engine.api_server.end_due_work()
         return True

@@ -160,7 +160,7 @@ class Playback(Observer):
     def pass_time(self, time: int) -> None:
         """Call this before the instant at ``time``. If time skips over retries, the timers in between fire."""
         if self.skips_retries():
-            self._core.advance(time - self._core.now)
+            self._core._fire_timers_until(time)
         self._has_just_looped = False
 
     def skips_retries(self) -> bool:
