@@ -149,3 +149,20 @@ def test_a_subclass_may_pass_on_any_arguments_and_is_not_told_to_borrow(passed):
     engine, _ = play(RIVALS, plugins=[Own, "Reclaim"])
     assert not engine.bindings
     assert "Proportion.borrow" not in str(engine.why("a"))
+
+
+@pytest.mark.parametrize(("priority", "start"), [(1, 300), (0, 100)])
+def test_reclaim_spares_a_queues_only_gang_so_only_equal_priorities_help(priority, start):
+    gangs = [{"queue": "a", "submit": submit, "duration": 100, "gpus": 6, "pods": 6} for submit in (0, 50, 150)]
+    jobs = [*gangs, {"queue": "b", "submit": 1, "duration": 100, "gpus": 4, "pods": 1}]
+    queues = [evolve(queue("a"), priority=priority), queue("b")]
+    run = replay_trace(jobs, "1x8gpu", queues=queues, plugins=["Reclaim"], **BORROW)
+    assert [job["placed"] for job in run.whole_jobs if job["queue"] == "b"] == [start]
+
+
+@pytest.mark.parametrize("policy", ["drf", "proportion"])
+def test_a_file_that_lets_a_disabled_proportion_borrow_is_warned_of(policy):
+    profile = {"pluginConfig": [{"name": "Proportion", "args": {"borrow": True}}]}
+    engine, _ = play(RIVALS, config=sorted_by("Proportion") | {"profiles": [profile]}, policy=policy)
+    assert ("Proportion.borrow has no effect" in str(engine.warnings)) == (policy == "drf")
+    assert len(engine.bindings) == 6

@@ -56,6 +56,19 @@ def test_a_capability_of_0_is_named_if_the_job_claims_another_resource(cpus):
     assert ("needs more than its queue's capability" in text) == bool(cpus)
 
 
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_a_replay_names_the_job_that_claims_cpus_despite_a_capability_of_0(full_engine):
+    def outcome(*rows):
+        jobs = [{"queue": name, "submit": 0, "duration": 100, "gpus": 1, "cpus": cpus} for name, cpus in rows]
+        queues = [queue("a", capability=0), queue("b")]
+        run = replay_trace(jobs, "1x8gpu", policy="proportion", queues=queues, full_engine=full_engine)
+        return run.whole_jobs[-1]["placed"], "capability of 0" in str(run.summary.get("warnings"))
+
+    others = [("b", 40), ("b", 40)]
+    assert outcome(("a", 60), *others) == (100, True)
+    assert outcome(("a", 0), *others) == outcome(*others) == (0, False)
+
+
 @pytest.mark.parametrize("plugins", [[], ["Reclaim"]])
 def test_if_queues_borrow_an_unusable_share_matters_only_to_reclaim(plugins):
     text = warnings_of(*FULL, queue("c"), *gang("c", "c", 9, 9), plugins=plugins, plugin_args="Proportion.borrow=true")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import TYPE_CHECKING
 
@@ -12,6 +12,8 @@ from gangsched.api import Engine
 from gangsched.engine.inspection import Inspector
 from gangsched.replay.playing.excess import of_gpus
 from gangsched.replay.results.records import JobRecord, Records
+from gangsched_framework.objects import Queue
+from gangsched_plugins.fairshare.share_limit import has_share_limit
 from gangsched_plugins.names import CAPACITY, PROPORTION
 
 if TYPE_CHECKING:
@@ -21,15 +23,19 @@ if TYPE_CHECKING:
 def impossible_jobs(engine: Engine, records: Records, standstill: Callable[[], History]) -> Iterator[str]:
     """Under a fair sort, yield a warning if jobs need more GPUs than the cluster has.
 
-    Under Proportion, also yield one if jobs would not fit the empty nodes for another reason. With pools, nothing is
-    said, because the cluster could grow. ``standstill`` gives the replay's last instant.
+    Under Proportion, also yield one if jobs would not fit the empty nodes for another reason, and one if a
+    capability of 0 bars them. With pools, nothing is said, because the cluster could grow. ``standstill`` gives the
+    replay's last instant.
     """
     order = next(iter(Inspector(engine.core).profiles.values())).fair_order
     if order is None or records.pools:
         return
     unplaced = [job for job in records.whole_jobs if job.placed is None]
     if unplaced and len({job.queue for job in records.whole_jobs}) > 1:
-        yield from _warnings(unplaced, {plugin.name for plugin in order.plugins}, records, standstill())
+        history = standstill()
+        yield from _warnings(unplaced, {plugin.name for plugin in order.plugins}, records, history)
+        if has_share_limit(order):
+            yield from _barred_by_capability(unplaced, engine.core.world.queues, history)
 
 
 def _warnings(unplaced: Sequence[JobRecord], sorts: set[str], records: Records, history: History) -> Iterator[str]:
@@ -53,6 +59,24 @@ def _warnings(unplaced: Sequence[JobRecord], sorts: set[str], records: Records, 
         yield _warning(too_large, f"needs more GPUs than the cluster has{effect}")
     if without_nodes:
         yield _warning(without_nodes, f"would not fit even the empty cluster{effect}")
+
+
+def _barred_by_capability(
+    unplaced: Sequence[JobRecord], queues: Mapping[str, Queue], history: History
+) -> Iterator[str]:
+    from gangsched_plugins.fairshare.distortions import claims_despite_zero_capability
+
+    shapes = {wait.job.key: wait.shape for wait in history.waits}
+    barred = []
+    for job in unplaced:
+        shape, queue = shapes.get(job.key), queues.get(job.queue)
+        if shape is not None and queue is not None:
+            requested = [name for need in shape.all_needs() for name, amount in need.request if amount]
+            if claims_despite_zero_capability(queue, requested):
+                barred.append(job)
+    if barred:
+        effect = "its other requests count towards what that queue deserves, so the others may deserve less"
+        yield _warning(barred, f"needs a resource of which that queue has a capability of 0, but {effect}")
 
 
 def _least_gpus(job: JobRecord, lacking: Shape | None) -> float:
