@@ -19,9 +19,10 @@ from gangsched.engine.failed_core import give_up, harmless
 from gangsched.engine.model.decisions import Bind, DeallocateClaim, Decision, Evict
 from gangsched.engine.model.report import SESSION, CycleReport, changes
 from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.time.allowed_skips import WORTH_SKIPPING, Skips, WatchableEngine
 from gangsched.host.time.playback import Playback
 from gangsched.host.time.tried import Tried, wait_of
-from gangsched.host.time.vain_retries import VainRetries, WatchableEngine
+from gangsched.host.time.vain_retries import VainRetries
 from gangsched.host.warning_log import WarningLog
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import EntityKey
@@ -32,8 +33,6 @@ EVICTIONS_AT_ONE_INSTANT = 100
 
 ``Loops`` notices most loops sooner. It misses those in which the user's own code creates the victim again.
 """
-WORTH_SKIPPING = 120 * SECOND
-"""To begin and end skipping, each waiting job is tried about twice. In a shorter time, it has few more retries."""
 _LONGEST_WAIT_FOR_FLUSH = 330 * SECOND
 """The queue retries a job that has been unschedulable for five minutes, and looks for such jobs every 30 seconds."""
 
@@ -71,17 +70,17 @@ class Driver:
             engine.api_server.end_due_work()
         move_core(max(time, engine.core.now))
 
-    def run_until(self, time: int, events: Callable[[], object] | None, *, may_skip: bool) -> None:
+    def run_until(self, time: int, events: Callable[[], object] | None, *, skips: Skips) -> None:
         """Play every instant up to ``time``, and call ``events`` in the one at ``time``.
 
-        ``may_skip`` says that nobody can see the retries before that one.
+        ``skips`` applies to the retries before that one.
         """
         engine, self._vain.count = self._engine, 0
         if engine.core.now < time:
             self._end_edits()
             engine.run_ready()
         while (due := engine.next_due()) is not None and due < time:
-            if may_skip and time - due > WORTH_SKIPPING and self._skip_to(time):
+            if skips > Skips.ONLY_IDLE and time - due > WORTH_SKIPPING and self._skip_to(time, skips):
                 continue
             if isinstance(reports := self.play_instant(due), list):  # a subclass's `run_ready` may return anything
                 self._vain.add(each for each in reports if isinstance(each, CycleReport))
@@ -119,11 +118,12 @@ class Driver:
         if lifecycle.records.edited_trees:
             self._engine.api_server.request(lifecycle.fail_edited_trees)
 
-    def run(self, max_cycles: int | None, *, may_skip: bool) -> list[CycleReport]:
-        """Run until nothing more can change, or ``max_cycles`` have run. ``may_skip`` skips all that a replay does."""
+    def run(self, max_cycles: int | None, *, skips: Skips) -> list[CycleReport]:
+        """Run until nothing more can change, or ``max_cycles`` have run."""
         reports: list[CycleReport] = []
         self._end_edits()
         if self._engine.lifecycle.clock.enabled:
+            may_skip = skips is Skips.WITHOUT_SPACE
             with self._skipping_as_a_replay(self._has_end_ahead, None) if may_skip else nullcontext():
                 self._run_to_the_end(reports, max_cycles)
         else:
@@ -320,30 +320,28 @@ class Driver:
 
     # --- skipped retries ----------------------------------------------------------------------------------------------
 
-    def _skip_to(self, time: int) -> bool:
+    def _skip_to(self, time: int, skips: Skips) -> bool:
         """Play on to just before ``time`` without the vain retries. Return False if there is nothing to skip yet.
 
         An engine without ``idle`` is left as if every retry had run.
         """
-        core, api = self._engine.core, self._engine.api_server
+        core = self._engine.core
         if core.retries.may_skip:
-            self._play_as_a_replay(time, by_space=True)
+            self._play_as_a_replay(time, skips)
             return True
         if not core._runs_skippable_retries or core.queue.next_due() is None:
             return False
-        # A tree whose pods a controller takes away is not tried again, so it would keep an earlier attempt's messages.
-        may_lose_pods = api.workloads.applied or api.kueue is not None or core.world.forest.ties.has_dump
         # Stop between two flushes. At a whole second, a resumed tree would be in activeQ before the instant's events.
         end = time // SECOND * SECOND - 1
         with core._as_if_idle():
-            self._play_as_a_replay(end, by_space=not may_lose_pods)
+            self._play_as_a_replay(end, skips)
             core.jump(end)
             core.queue.resume_all()
             self.settle()
         return True
 
-    def _play_as_a_replay(self, until: int, *, by_space: bool) -> None:
-        with self._skipping_as_a_replay(lambda: by_space, until):
+    def _play_as_a_replay(self, until: int, skips: Skips) -> None:
+        with self._skipping_as_a_replay(lambda: skips is Skips.WITHOUT_SPACE, until):
             while (due := self._engine.next_due()) is not None and due < until:
                 self.play_instant(due)
 

@@ -102,7 +102,7 @@ def callbacks_of(cls):
 
 
 def test_each_callback_counts_as_watching_or_is_known_to_be_blind():
-    """Add a new callback to ``is_watched`` and to ``WATCHING_CALLBACKS``, or say above why it sees no retry."""
+    """Add a new callback to allowed_skips.py and to ``WATCHING_CALLBACKS``, or say above why it sees no retry."""
     engine = Engine()
     found = {name for part in (engine, engine.host, engine.core) for name in callbacks_of(type(part))}
     assert found == {*WATCHING_CALLBACKS, *BLIND_CALLBACKS}

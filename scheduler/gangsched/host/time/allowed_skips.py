@@ -1,0 +1,137 @@
+"""Decides which retries a call may skip, from who could see them. Consider each new hook or callback here.
+
+The accelerators decide the other half: whether a retry is sure to fail.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import IntEnum
+from typing import Protocol
+
+from gangsched.engine.model.report import CycleReport
+from gangsched.engine.slow_paths import lacking_pod_scope, unrepeatable
+from gangsched.host.default import Host
+from gangsched.host.time.playback import PlayedEngine
+from gangsched.manifests import Decoder
+from gangsched.manifests.dumps.facts import Facts
+from gangsched_framework.durations import SECOND
+from gangsched_framework.framework import Framework
+from gangsched_framework.profile import STAND_IN
+from gangsched_framework.registry import Registry
+from gangsched_framework.runtime.stateless import depends_on_time
+
+WORTH_SKIPPING = 120 * SECOND
+"""To begin and end skipping, each waiting job is tried about twice. In a shorter time, it has few more retries."""
+_ALWAYS_WATCHING = ("queueSort", "preFilter", "preScore", "reserve", "bind", "postBind")
+"""At these points, no declaration forbids a plugin to count its calls or to read why other pods wait."""
+
+
+class WatchableEngine(PlayedEngine, Protocol):
+    host: Host
+    registry: Registry
+    on_report: list[Callable[[CycleReport], None]]
+
+    @property
+    def decoder(self) -> Decoder: ...
+
+
+class ReadOnlyHook:
+    """Marks an ``on_instant`` hook that changes nothing, and needs no call at an instant where retries only fail."""
+
+
+class Skips(IntEnum):
+    """The retries that a call may skip. Each level includes those before it."""
+
+    ONLY_IDLE = 0
+    """Somebody may act on any report, so the call adds nothing to what the option ``idle`` skips."""
+    KNOWN_OUTCOME = 1
+    """The retries whose messages the engine can work out afterwards, such as those of a gang below its minimum."""
+    WITHOUT_SPACE = 2
+    """The retries of trees that lack space. Such a tree keeps the messages of its last real attempt."""
+
+
+def skips_in_run_until(engine: WatchableEngine, base: type, time: int) -> Skips:
+    """Return what ``run_until`` may skip before ``time``. ``base`` is the engine's class without a user's overrides."""
+    if time - engine.core.now <= WORTH_SKIPPING or _is_watched(engine, base):
+        return Skips.ONLY_IDLE
+    # Without `idle`, the engine must be left as if every retry had run.
+    if not engine.core.retries.may_skip and _may_lose_pods(engine):
+        return Skips.KNOWN_OUTCOME
+    return Skips.WITHOUT_SPACE
+
+
+def skips_in_run(engine: WatchableEngine, base: type, *, idle: bool, max_cycles: int | None) -> Skips:
+    """Return what ``run`` may skip. Its caller gets the reports, and a limit counts them."""
+    if not idle or max_cycles is not None or _is_watched(engine, base):
+        return Skips.ONLY_IDLE
+    return Skips.WITHOUT_SPACE
+
+
+def skips_in_replay(*, on_start: object, on_instant: object, has_decision_log: bool) -> Skips:
+    """Return what a replay with these hooks may skip."""
+    if on_start is not None or not isinstance(on_instant, ReadOnlyHook | None):
+        return Skips.ONLY_IDLE
+    if on_instant is not None or has_decision_log:
+        return Skips.KNOWN_OUTCOME
+    return Skips.WITHOUT_SPACE
+
+
+def callbacks_of(engine: WatchableEngine) -> list[object]:
+    """Return the callbacks that hear of each retry."""
+    return [*engine.on_report, *engine.on_skipped]
+
+
+def skips_after_stop(engine: WatchableEngine, skips: Skips, callbacks_before: list[object]) -> Skips:
+    """Return what a replay may still skip after a stop. A new callback may read why a job waits at any time."""
+    return skips if callbacks_of(engine) == callbacks_before else min(skips, Skips.KNOWN_OUTCOME)
+
+
+def _may_lose_pods(engine: WatchableEngine) -> bool:
+    """Return whether a controller may take a tree's pods away. No later attempt would then renew its messages."""
+    api = engine.api_server
+    has_dump = Facts(engine.decoder.context.facts).read_at is not None
+    return bool(api.workloads.applied) or api.kueue is not None or has_dump
+
+
+def _is_watched(engine: WatchableEngine, base: type) -> bool:
+    """Return whether anybody could notice that a retry is skipped.
+
+    A callback may read the engine in the middle of a call. A benchmark listens to ``on_report``.
+    """
+    core, registry = engine.core, engine.registry
+    return bool(
+        callbacks_of(engine)
+        or engine.host.bind_call is not None
+        or engine.api_server.lifecycle.has_users_evict
+        or registry.controller_plugins
+        or core._context.log.on
+        or STAND_IN in core.frameworks  # the warnings about KAI come from the reports
+        or (core.volcano is not None and core.volcano.plugins.guards)
+        or _overrides(engine, base, "step", "run_ready", "next_due")
+        or _overrides(engine.host, Host, "carry_out")
+        or any(_may_count_calls(framework, registry) for framework in core.frameworks.values())
+    )
+
+
+def _overrides(part: object, base: type, *methods: str) -> bool:
+    return any(getattr(getattr(part, name), "__func__", None) is not vars(base)[name] for name in methods)
+
+
+def _may_count_calls(framework: Framework, registry: Registry) -> bool:
+    """Return whether the profile has a user's plugin that has not declared that its calls may be left out."""
+    own = set(filter(registry.is_third_party, framework.plugins))
+    if not own:
+        return False
+    watching = {ref.name for point in _ALWAYS_WATCHING for ref in framework.profile.points.get(point, ())}
+    with_hints = {name for name in own if hasattr(framework.plugins[name], "events_to_register")}
+    return not own.isdisjoint(watching | with_hints | _needing_retries(framework, registry))
+
+
+def _needing_retries(framework: Framework, registry: Registry) -> set[str]:
+    """Return the ``unrepeatable`` plugins, except those that are only a PreEnqueue which reads just the pod."""
+    points = framework.profile.points
+    elsewhere = {ref.name for point, refs in points.items() if point != "preEnqueue" for ref in refs}
+    needing = elsewhere | lacking_pod_scope(framework, registry)
+    names = unrepeatable(framework, registry)
+    return {name for name in names if name in needing or depends_on_time(framework.plugins[name])}
