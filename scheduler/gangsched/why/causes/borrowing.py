@@ -22,7 +22,7 @@ def borrowing_hint(shortage: Shortage) -> Iterator[str]:
     order = None if profile is None or cluster.jobs.in_sessions(shortage.pod) else profile.fair_order
     if not attempt.queue or order is None or not has_share_limit(order):
         return
-    pods = shortage._next_pods()
+    pods = shortage.next_pods()
     if _refusing_sorts(order, cluster.queue_of(pods[0]), pods) != [PROPORTION]:
         return
     exceeds_real_capability = own_limit(cluster, pods, attempt) or limit_from_guarantees(cluster, pods)
