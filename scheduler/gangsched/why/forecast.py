@@ -40,6 +40,8 @@ def never_ends(cluster: Cluster, pod: Pod) -> bool:
         return True
     if estimate_of(pod) != FOREVER:
         return False
+    if (record := cluster.engine.api_server.job_records.of_pod(pod)) is not None and record.is_stalled:
+        return True
     kind = pod.workload[0].rpartition("/")[2] if pod.workload else ""
     kinds = cluster.kinds
     # A job's controller deletes even pods with restartPolicy Always, such as Ray's head, when the work is done.

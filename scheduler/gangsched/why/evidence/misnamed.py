@@ -21,8 +21,16 @@ def misnamed_members(cluster: Cluster, key: EntityKey) -> str:
 
 
 def count_misnamed(cluster: Cluster, key: EntityKey) -> int:
-    """Count the groups or pods that ``misnamed_members`` names."""
-    return sum(len(members) for missing, members in cluster.jobs.orphans.items() if _is_slip_for(missing, key))
+    """Count the pods that ``misnamed_members`` names, and that are very likely meant for this PodGroup.
+
+    A pod that is named after its missing group, as job-2-0 is, rather belongs to a job of its own than to job-1.
+    """
+    count = 0
+    for missing in cluster.jobs.orphans:
+        if _is_slip_for(missing, key):
+            pods = cluster.jobs.members.get(missing, ())
+            count += sum(missing.name == key.name or not pod.name.startswith(f"{missing.name}-") for pod in pods)
+    return count
 
 
 def misnamed_children(cluster: Cluster, job: Job) -> Iterator[str]:

@@ -15,7 +15,11 @@ def lacks_only_succeeded(cluster: Cluster, group: Group) -> bool:
     if not members or group.api_group == VOLCANO_API or cluster.jobs.in_sessions(members[0]):  # Volcano counts them
         return False
     missing = cluster.jobs.missing(group.key, lambda _: True)
-    return 0 < missing <= _succeeded(cluster, group, workload_key(members[0]))
+    workload = workload_key(members[0])
+    succeeded = _succeeded(cluster, group, workload)
+    completions = dig(cluster.manifest(workload), "spec", "completions")
+    has_work_for_a_whole_gang = isinstance(completions, int) and completions - succeeded >= group.required
+    return 0 < missing <= succeeded and not has_work_for_a_whole_gang
 
 
 def _succeeded(cluster: Cluster, group: Group, workload: str) -> int:

@@ -21,7 +21,7 @@ SUCCEEDED = [pod.with_status(PodStatus(phase="Succeeded")) for pod in IN_A]
 def after(*requests):
     engine = Engine(policy="drf")
     engine.apply(node("n"), [make_queue(name).obj() for name in "xy"])
-    engine.apply(make_pod_group(name).min_count(2).obj() for name in "ab")
+    engine.apply(make_pod_group(name).min_count(2).in_queue("x").obj() for name in "ab")
     for request in requests:
         engine.apply(request)
         engine.run()
@@ -41,6 +41,7 @@ def test_the_advised_prefix_gives_both_jobs_their_pods():
 
 DELIBERATE = {
     "an override": [IN_A + IN_A],
+    "an override that names the queue": [IN_A + PODS.in_group("a").in_queue("x").obj()],
     "a later override": [IN_A, IN_A],
     "a corrected group": [PODS.in_group("missing").obj(), IN_A],
     "a later move to another queue": [OF_X, OF_Y],

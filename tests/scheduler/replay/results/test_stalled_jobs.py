@@ -57,3 +57,10 @@ def test_a_tree_that_loses_an_optional_child_is_not_stalled():
 
 def test_a_replay_that_is_cut_gets_no_warning():
     assert outcome(LOST_CHILD, at={120: child("c")}, until=90) == ("stalled", [])
+
+
+@pytest.mark.parametrize("events", [[], [{"t": 60, "delete": "pod/a-0"}]])
+def test_nobody_is_told_to_wait_for_a_stalled_job(events):
+    large = {"t": 70, "add": make_pods(1, "large").requests(gpu=8).obj()}
+    answer = engine_at(trace(*events, large), "2m", nodes="1x8gpu").why("large-0")
+    assert ("wait-for-jobs" in [each.kind for each in answer.remedies]) == (not events)

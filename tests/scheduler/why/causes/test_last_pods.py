@@ -50,12 +50,12 @@ def test_the_last_pod_is_blamed_before_an_optional_child_without_pods():
     assert len(engine.bindings) == 1
 
 
-def dump(*, listed, counted, phase="Succeeded"):
+def dump(*, listed, counted, phase="Succeeded", completions=4):
     """A Job whose last pod waits. Of the pods that have ended, some are ``listed`` or ``counted`` in its status."""
     ended = [dumped(each, phase=phase) for each in members("g", *[1] * listed, nodeName="n")]
     waiting = dumped(members("g", 1, first=3)[0], phase="Pending")
     pods = [with_meta(each, **owned_by("batch/v1", "Job", "j")) for each in (*ended, waiting)]
-    owner = dumped(job("j", 3, IN_GROUP, completions=4, scheduling=None), active=1, succeeded=counted)
+    owner = dumped(job("j", 3, IN_GROUP, completions=completions, scheduling=None), active=1, succeeded=counted)
     return [node("n"), dumped(pod_group("g", 3)), *([owner] if counted else []), *pods]
 
 
@@ -86,3 +86,16 @@ def test_volcano_counts_the_pods_that_have_succeeded():
     done = [dumped(each, phase="Succeeded") for each in volcano_pods("g", 1, nodeName="n")]
     engine = loaded(node("n"), volcano_group("g", 3), *done, *volcano_pods("g", 1, first=1))
     assert engine.why("podgroup/g").summary == "needs 3 pods and has 2; 1 missing."
+
+
+def test_a_job_with_work_for_another_whole_gang_keeps_its_minimum():
+    answer = loaded(*dump(listed=0, counted=3, completions=6)).why("job/j")
+    assert "succeeded" not in answer.summary
+    assert "lower-minimum" not in kinds(answer)
+
+
+def test_a_sibling_that_lacks_fewer_pods_keeps_its_remedy():
+    tree = [composite("top", 1), pod_group("g", 3, "top"), pod_group("near", 2, "top"), *members("near", 1)]
+    answer = after_first_pods(*tree, job("j", 3, IN_GROUP, completions=4, scheduling=None)).why("podgroup/near")
+    assert "child near needs 2 pods and has 1" in answer.summary
+    assert "add-members" in kinds(answer)

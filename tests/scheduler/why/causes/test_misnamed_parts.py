@@ -57,12 +57,18 @@ def test_a_gang_names_the_pod_that_misspells_it():
     group = [pod_group("chat", 3), *members("chat", 1, 1)]
     answer = of_chat(*group, *members("caht", 1))
     assert answer.details == (f"{HINT} pod/default/caht-0 names the missing podgroup/default/caht.",)
-    assert kinds(answer) == []
+    assert "lower-minimum" not in kinds(answer)
     assert bound(*group, *members("chat", 1, first=2)) == 3
 
 
-def test_a_gang_may_get_more_pods_beside_a_whole_job_of_a_similar_name():
-    assert kinds(of_chat(pod_group("chat", 3), *members("chat", 1, 1), *members("chat2", 1, 1, 1))) == ["add-members"]
+@pytest.mark.parametrize(
+    ("minimum", "name", "remedies"),
+    [(3, "chat-9", []), (4, "chat-9", ["add-members"]), (3, "chat2-0", ["add-members"])],
+)
+def test_a_gang_gets_more_pods_unless_correcting_its_own_would_do(minimum, name, remedies):
+    (stray,) = members("chat2", 1)
+    stray["metadata"]["name"] = name
+    assert kinds(of_chat(pod_group("chat", minimum), *members("chat", 1, 1), stray)) == remedies
 
 
 def with_tasks(key, place="labels"):
@@ -92,11 +98,11 @@ def test_pods_without_a_task_are_told_the_key_which_starts_them(place):
         (["writer", "writer", ""], True),
     ],
 )
-def test_the_size_of_a_gang_changes_only_if_naming_the_tasks_would_not_start_it(tasks, has_remedy):
+def test_the_minimum_of_a_gang_falls_only_if_naming_the_tasks_would_not_start_it(tasks, has_remedy):
     labels = [{TASK_NAME: task} if task else {} for task in tasks]
     pods = [volcano_pods("chat", 1, first=at, labels=each)[0] for at, each in enumerate(labels)]
     answer = of_chat(volcano_group("chat", 3, minTaskMember={"reader": 2, "writer": 1}), *pods)
-    assert ("lower-minimum" in kinds(answer)) == bool(answer.remedies) == has_remedy
+    assert ("lower-minimum" in kinds(answer)) == has_remedy
 
 
 @pytest.mark.parametrize(("written", "meant"), [("ml_team", "ml-team"), ("ML", "ml")])
