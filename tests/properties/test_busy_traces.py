@@ -216,3 +216,10 @@ def test_beside_a_deleted_node_a_gang_that_runs_in_two_racks_gets_its_error():
     moved = [N1_GOES, *added(N1_GOES["t"], [node("n1", "c")])]
     few, _ = compared(beside_short_jobs(*job, *lost, *moved), with_messages=True, policy="drf")
     assert few - SHORT_JOBS > 10
+
+
+def test_a_tree_that_loses_running_pods_and_its_quorum_is_gated_in_time():
+    job = submitted(0, tree("t", [gang("a", 2, 4), gang("b", 2, 8), gang("c", 1, 8)], 2), 100)
+    deleted = [{"t": 42, "delete": {"kind": "Pod", "name": name}} for name in ("a-0", "c-0")]
+    few, many = compared(beside_short_jobs(*job, *deleted), with_messages=True, policy="kube")
+    assert few < many
