@@ -17,6 +17,7 @@ from random import Random
 from time import process_time
 from typing import Any
 
+from benchmarks.job_tables import departments
 from gangsched import Engine, replay_trace
 from gangsched.gc_tuning import calm_collector
 from gangsched_framework.api import GPU, wait
@@ -86,6 +87,40 @@ def _job(name: str, gangs: Sequence[tuple[int, Manifest]], priority: str, second
         spec = {"containers": containers, "schedulingGroup": {"podGroupName": leaf}, "priorityClassName": priority}
         for index in range(pods):
             yield _manifest("v1", "Pod", f"{leaf}-{index}", {"gangsched.dev/duration": f"{seconds}s"}, spec=spec)
+
+
+def running_trees(jobs: int) -> Iterator[Manifest]:
+    """Yield a trace of trees that each need one of three gangs, and that end as a whole."""
+    for line in tree_trace(jobs, 32, widths=(3,), gap=60):
+        added = line.get("add", {})
+        if added.get("kind") == "CompositePodGroup":
+            added["spec"]["schedulingPolicy"] = {"gang": {"minGroupCount": 1}}
+            added["metadata"]["annotations"] = {"gangsched.dev/duration": "15m"}
+        elif added.get("kind") == "Pod":
+            added["metadata"]["annotations"] = {}
+        yield line
+
+
+def deleted_nodes(jobs: int) -> Iterator[Manifest]:
+    """Yield a backlog of trees. Every ten minutes, a node is deleted under its pods, and another takes its place."""
+    header, *events = tree_trace(jobs, 32, widths=(2, 3))
+    for event in events:
+        event["add"].get("spec", {}).pop("disruptionMode", None)  # with `all`, each preemption would end in an Error
+    for number, first in enumerate(events[:32]):
+        time, replacement = 600 * (number + 1), first["add"] | {"metadata": {"name": f"new{number}"}}
+        events += [{"t": time, "delete": f"node/n{number}"}, {"t": time, "add": replacement}]
+    yield header
+    yield from sorted(events, key=lambda event: event["t"])
+
+
+def equal_reclaimers(jobs: int) -> float:
+    """Under Volcano's hierarchical drf, equal jobs of two queues wait, and search for victims in each session."""
+    rows = [{"submit": 0, "duration": 600, "gpus": 1, "queue": "ab"[number % 2]} for number in range(jobs)]
+    plugins = [{"name": "priority"}, {"name": "drf", "enableHierarchy": True}, {"name": "predicates"}]
+    config = {"actions": "allocate, reclaim", "tiers": [{"plugins": plugins}]}
+    start = process_time()
+    replay_trace(rows, "12x8gpu", config=config, queues=departments(rows), quiet=True)
+    return process_time() - start
 
 
 def batch_trace(jobs: int) -> Iterator[Manifest]:
@@ -172,6 +207,9 @@ def wide_tree(leaves: int) -> float:
 
 SHAPES: dict[str, tuple[int, Callable[[int], float]]] = {
     "waiting_trees": (130, lambda jobs: _replayed(tree_trace(jobs, 32, widths=(2, 3)))),
+    "running_trees": (130, lambda jobs: _replayed(running_trees(jobs))),
+    "deleted_nodes": (100, lambda jobs: _replayed(deleted_nodes(jobs))),
+    "reclaimers": (400, equal_reclaimers),
     "priorities": (100, lambda jobs: _replayed(tree_trace(jobs, 24, priorities=3))),
     "toleration": (70, lambda jobs: _replayed(tree_trace(jobs, 12, widths=(1,), priorities=3), config=TOLERATION)),
     "long_trace": (500, lambda jobs: _replayed(tree_trace(jobs, 512, sizes=(4, 8, 16, 32), gap=100), policy="drf")),

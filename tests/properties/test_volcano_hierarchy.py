@@ -1,13 +1,18 @@
 """Sessions under enableHierarchy, with a kept tree and skipped jobs, against the plain ones."""
 
 from collections import Counter
+from random import Random
+from unittest.mock import patch
 
 import pytest
 
+from benchmarks.job_tables import departments
+from benchmarks.switches import OFF
+from gangsched import replay_trace
 from gangsched.engine.accel.sessions.hierarchical_turns import HierarchicalTurns
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_plugins.volcano import drf
-from tests.budget import in_ci
+from tests.budget import first, in_ci
 from tests.properties.test_volcano_preempt import Ranked
 
 QUEUES = "abcdef"
@@ -74,3 +79,40 @@ def test_the_kept_tree_and_skipped_turns_change_no_decision(seeds, tmp_path, mon
 
     assert seen["Bind"] > 50
     assert all(seen[name, answer] for name in ("_anybody_hopeful", "catch_up") for answer in (True, False))
+
+
+def reclaiming(rows):
+    """Return the decisions of a replay without the plugin gang, and how often drf was asked for victims."""
+    plugins = [{"name": "priority"}, {"name": "drf", "enableHierarchy": True}, {"name": "predicates"}]
+    config = {"actions": "allocate, reclaim", "tiers": [{"plugins": plugins}]}
+    asked, reclaimable = [], drf.Drf._reclaimable
+
+    def counted(plugin, task, candidates):
+        if not plugin._session.explaining:  # an explanation takes no shortcut
+            asked.append(task)
+        return reclaimable(plugin, task, candidates)
+
+    with patch.object(drf.Drf, "_reclaimable", counted):
+        replay = replay_trace(rows, "3x8gpu", config=config, queues=departments(rows), until=25, quiet=True)
+    return (replay.summary["decisions_hash"], replay.evictions), len(asked)
+
+
+def test_equal_jobs_search_for_victims_once():
+    rows = [{"submit": 0, "duration": 99, "gpus": 4, "queue": queue} for queue in "ab"]
+    (_, with_few), (_, with_many) = reclaiming(rows * 6), reclaiming(rows * 12)
+    assert with_many == with_few > 0
+
+
+@pytest.mark.parametrize("seed", first(2, range(60)))
+def test_shared_searches_change_no_victim(seed):
+    pick = Random(seed).choice
+    arrivals = [(time, queue) for time, queue in enumerate("abcd") for _ in range(4)]
+    rows = [
+        {"submit": 3 * time, "queue": queue, "duration": pick((10, 99)), "gpus": pick((2, 8, 8, 16, 24))}
+        for time, queue in arrivals
+    ]
+    fast, few = reclaiming(rows)
+    with OFF["columns"]():
+        plain, many = reclaiming(rows)
+    assert fast == plain
+    assert few < many
