@@ -223,3 +223,12 @@ def test_a_tree_that_loses_running_pods_and_its_quorum_is_gated_in_time():
     deleted = [{"t": 42, "delete": {"kind": "Pod", "name": name}} for name in ("a-0", "c-0")]
     few, many = compared(beside_short_jobs(*job, *deleted), with_messages=True, policy="kube")
     assert few < many
+
+
+def test_beside_a_deleted_node_a_gang_that_a_running_pod_splits_gets_its_error():
+    job = submitted(0, gang("g", 4, 8, 2, **IN_A_RACK), 100)
+    lost = submitted(0, gang("lost", 1, 1), 300)
+    lost[-1]["add"]["spec"]["nodeName"] = "gone"
+    splits = added(22, [pod("g-late", "g", 0, priorityClassName="low", nodeName="small")])
+    few, _ = compared(beside_short_jobs(*job, *lost, *splits), with_messages=True, policy="drf")
+    assert few - SHORT_JOBS > 10

@@ -75,6 +75,8 @@ class World:
     """Counts the changes of namespaces, priority classes, budgets, owners, queues and custom objects."""
     version: int = 0
     """Rises with every change that could alter a cycle's result, so that caches can tell when they are stale."""
+    external_placements: int = field(default=0, init=False)
+    """Rises when a pod comes to a node or a group in which no cycle has placed it."""
     held: list[tuple[Callable[..., object], tuple[Any, ...]]] | None = None
     """The held-back changes to the node table; None while it is not held."""
     nominator: Nominator = field(init=False)
@@ -199,6 +201,7 @@ class World:
             self.changed_pods.pop(pod.key, None)  # new pods stay in the order of their arrival
             self.changed_pods[pod.key] = True
         if pod.node_name:
+            self.external_placements += 1
             self.gpu_times.pod_changed(None, pod)
             self._on_table(self.table.add_pod, pod, pod.node_name)
         elif pod.scheduler_name not in self.schedulers:
@@ -227,7 +230,10 @@ class World:
             self.forest.update_pod(old, new)
         assumed = key in self._assumed
         if node_name:
-            self._move(new, self._assumed.pop(key) if assumed else old.node_name)
+            earlier_node = self._assumed.pop(key) if assumed else old.node_name
+            if earlier_node != node_name or old.group_key != new.group_key:
+                self.external_placements += 1
+            self._move(new, earlier_node)
         elif old.node_name:
             self._on_table(self.table.remove_pod, new, old.node_name)
         if takes_part and self.accounts is not None:

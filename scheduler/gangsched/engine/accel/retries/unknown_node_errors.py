@@ -17,10 +17,10 @@ from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS
 
 
 class UnknownNodeErrors:
-    """It searches again only when a node or a running pod's group changes, or a pod comes to an unknown node."""
+    """It searches again only when a node or a running pod's group changes, or a pod gets a node without a cycle."""
 
     def __init__(self, handle: EngineHandle) -> None:
-        self._table, self._forest = handle.world.table, handle.forest
+        self._world, self._table, self._forest = handle.world, handle.world.table, handle.forest
         plugins = (plugin for each in handle.frameworks.values() for plugin in each.plugins.values())
         self._preempts = any(isinstance(plugin, Preemption) for plugin in plugins)
         self._version: Hashable = None
@@ -30,7 +30,8 @@ class UnknownNodeErrors:
 
     def are_possible(self, roots: Set[EntityKey]) -> bool:
         """Return whether preemption, or the cycle of one of these trees, may fail to look up a node or a domain."""
-        version = self._table.on_unknown_nodes.arrivals, self._table.classes, self._forest.regrouped
+        arrivals = self._table.on_unknown_nodes.arrivals, self._world.external_placements
+        version = arrivals, self._table.classes, self._forest.regrouped
         if version != self._version:
             self._version, self._in_one_domain = version, set()
             self._evicted_whole = self._find_evicted_whole() if self._preempts else []
