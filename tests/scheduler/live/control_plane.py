@@ -3,11 +3,13 @@
 import json
 import os
 import secrets
+import shutil
+import signal
 import socket
 import subprocess
 import sys
 import time
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import yaml
@@ -24,9 +26,10 @@ ABSENT = "needs etcd and kube-apiserver in $GANGSCHED_KUBE_BIN (docs/contribute/
 PODS, EVENTS = "/api/v1/namespaces/default/pods", "/apis/events.k8s.io/v1/namespaces/default/events"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 GROUPS = [f"/apis/{api}/namespaces/default/podgroups" for api in (COSCHEDULING, VOLCANO)]
+SERVICE_ACCOUNT = "system:serviceaccount:kube-system:gangsched"
 USERS = {
     "admin": "admin,1,system:masters",
-    "gangsched": "system:serviceaccount:kube-system:gangsched,2",
+    "gangsched": f"{SERVICE_ACCOUNT},2",
     "guest": "guest,3",
 }
 NAMESPACED = ("Pod", "PodGroup", "PersistentVolumeClaim", "ResourceClaim", "ResourceClaimTemplate")
@@ -62,6 +65,14 @@ class Process(subprocess.Popen):
         assert text in self.log.read_text()
         return self
 
+    @contextmanager
+    def paused(self):
+        self.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.send_signal(signal.SIGCONT)
+
     def crash(self):
         self.kill()
         self.wait()
@@ -71,15 +82,33 @@ class Process(subprocess.Popen):
         return self.wait(30)
 
 
+class PortTakenError(Exception):
+    """Another process has taken a port between our choosing it and a server's binding it."""
+
+
+def free_ports(count):
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [each.getsockname()[1] for each in sockets]
+
+
 class ControlPlane:
     def __init__(self, folder):
         self.folder, self.processes = Path(folder), []
-        with ExitStack() as stack:
-            sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
-            self._etcd, self._peer, self._port = (each.getsockname()[1] for each in sockets)
-        self.url = f"https://127.0.0.1:{self._port}"
 
-    def start(self):
+    def start(self, attempts=3):
+        try:
+            self._start_on_new_ports()
+        except PortTakenError:
+            if attempts == 1:
+                raise
+            self.close()
+            self.start(attempts - 1)
+
+    def _start_on_new_ports(self):
+        self._etcd, self._peer, self._port = free_ports(3)
+        self.url = f"https://127.0.0.1:{self._port}"
+        shutil.rmtree(self.folder / "etcd", ignore_errors=True)  # it holds the ports of an earlier attempt
         self._write_credentials()
         etcd, peer = f"http://127.0.0.1:{self._etcd}", f"http://127.0.0.1:{self._peer}"
         self.etcd = self._program(
@@ -108,11 +137,20 @@ class ControlPlane:
     def wait_for(self, path):
         def answer():
             for server in (self.etcd, self.api_server):
-                assert server.poll() is None, server.log.read_text()[-2000:]
+                if server.poll() is not None:
+                    log = server.log.read_text()
+                    error = PortTakenError if "address already in use" in log else AssertionError
+                    raise error(log[-2000:])
             with suppress(ApiError):
                 return self.admin.request("GET", path)
 
         eventually(answer, 180)
+
+    def allows(self, user, verb, resource, **attributes):
+        """Whether the server allows that request by now. A changed role takes effect only after a moment."""
+        spec = {"user": user, "resourceAttributes": {"verb": verb, "resource": resource, **attributes}}
+        review = self.admin.request("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {"spec": spec})
+        return review["status"]["allowed"]
 
     def component(self, command):
         """Start kube-scheduler or kube-controller-manager, without a port of its own."""

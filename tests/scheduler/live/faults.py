@@ -9,7 +9,6 @@ import random
 import re
 import time
 from collections import Counter, defaultdict
-from pathlib import Path
 
 from gangsched.cli.main import main
 from gangsched.live.client import api as client
@@ -62,12 +61,9 @@ class FaultRun:
         """By node, the pods that sent a binding for it."""
         self._tried = set()
         """The pods that sent a binding, even as the dry run of a preemption."""
-        self.proxy = FaultyProxy(plane, self._fault)
+        self.proxy = FaultyProxy(plane, self._fault, user="admin")
         self.log = plane.folder / f"seed-{seed}.log"
         self.log.touch()
-        config = json.loads(Path(plane.kubeconfig("admin")).read_text())
-        config["clusters"][0]["cluster"] = {"server": f"http://127.0.0.1:{self.proxy.server_port}"}
-        Path(plane.kubeconfig("proxy")).write_text(json.dumps(config))
         for _ in range(_NODES):
             self._add_node()
         for _ in range(8):

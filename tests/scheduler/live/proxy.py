@@ -6,19 +6,26 @@ import time
 from collections import Counter
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import urllib3
 
 
 class FaultyProxy(ThreadingHTTPServer):
-    """``fault(method, path, body)`` gives None, a status to answer with, or "lost" to drop the answer."""
+    """``fault(method, path, body)`` gives None, a status to answer with, or "lost" to drop the answer.
+
+    The plane's kubeconfig ``proxy`` leads here, with the credentials of ``user``.
+    """
 
     request_queue_size = 128
 
-    def __init__(self, plane, fault):
+    def __init__(self, plane, fault, user):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.fault, self.injected, self._hung = fault, Counter(), {}
         self.upstream = urllib3.connection_from_url(plane.url, ca_certs=str(plane.folder / "server.crt"), maxsize=64)
+        config = json.loads(Path(plane.kubeconfig(user)).read_text())
+        config["clusters"][0]["cluster"] = {"server": f"http://127.0.0.1:{self.server_port}"}
+        Path(plane.kubeconfig("proxy")).write_text(json.dumps(config))
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def hang(self, plural):

@@ -4,6 +4,7 @@ A node is lost by being deleted, by becoming unreachable, or by refusing every b
 and gangs are submitted again while their old pods still hold nodes.
 
 A seed fixes the jobs and the order of the faults, but not their timing. ``GANGSCHED_FAULT_SEEDS=50`` runs more.
+These tests need short Leases, which a busy machine lets lapse, so CI keeps a core free for this file.
 """
 
 import os
@@ -12,9 +13,12 @@ from contextlib import ExitStack, closing
 
 import pytest
 
+from gangsched import replay_trace
 from gangsched.live.scheduling.guard import MAX_PREEMPTIONS
-from tests.scheduler.live.control_plane import eventually
+from tests.scheduler.live.control_plane import PODS, SERVICE_ACCOUNT, eventually
 from tests.scheduler.live.faults import FaultRun
+from tests.scheduler.live.objects import job, pod
+from tests.scheduler.live.test_real_server import READY, bound
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("GANGSCHED_FAULT_SEEDS", "2"))))
@@ -41,3 +45,27 @@ def test_once_the_faults_stop_every_gang_that_fits_is_whole(servers, seed):
     assert run.most_preemptions_in_a_row() <= MAX_PREEMPTIONS
     assert run.counts["evictions"] <= MAX_PREEMPTIONS * run.victims_of_one_round_each
     assert not run.in_part(), f"see {run.log}"
+
+
+def test_scheduling_and_recording_go_on_after_the_api_server_restarts(plane):
+    trace = plane.folder / "restart.jsonl"
+    plane.create(pod("old", cpu=4, nodeName="n1"), *job("waits", 2, cpu=4))
+    recorder = plane.gangsched("record", "--out", trace).says("recording to")
+    keeps_lease = plane.gangsched("schedule", "--lease-seconds", "600").says("FailedScheduling default/waits-1")
+    lease_role = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles/gangsched-lease"
+    role = plane.admin.get(lease_role)
+    role["rules"][1]["resourceNames"].append("other")
+    plane.admin.request("PUT", lease_role, role)
+    lease = {"group": "coordination.k8s.io", "namespace": "kube-system", "name": "other"}
+    eventually(lambda: plane.allows(SERVICE_ACCOUNT, "get", "leases", **lease))
+    loses_lease = plane.gangsched("schedule", "--lease-seconds", "4", "--scheduler-name", "other").says(READY)
+    plane.api_server.crash()
+    loses_lease.says("the Lease could not be renewed")
+    plane.start_api_server()
+    plane.delete(f"{PODS}/old")
+    plane.create(pod("new", cpu=0, schedulerName="other"))
+    assert sorted(bound(plane, 3)) == ["new", "waits-0", "waits-1"]
+    assert keeps_lease.log.read_text().count(READY) == 1
+    eventually(lambda: '"name":"new"' in trace.read_text())
+    assert recorder.stop() == 0
+    assert len(replay_trace(trace, check=True).bindings) == 4

@@ -12,10 +12,21 @@ import pytest
 from tests.claim_manifests import manifest
 from tests.docs.pages import assert_shown, blocks
 from tests.scheduler.cli.command import gangsched, gangsched_json
-from tests.scheduler.live.control_plane import ABSENT, GROUPS, INSTALLED, PODS, PROGRAMS, ControlPlane, eventually
+from tests.scheduler.live.control_plane import (
+    ABSENT,
+    EVENTS,
+    GROUPS,
+    INSTALLED,
+    LEASES,
+    PODS,
+    PROGRAMS,
+    ControlPlane,
+    eventually,
+)
 from tests.scheduler.live.objects import COSCHEDULING, crd, nodes
 
 DUMP, SCHEDULE = "docs/guides/cluster.md#dump-a-cluster", "docs/reference/schedule.md"
+JOB = "/apis/batch/v1/namespaces/default/jobs/train"
 
 
 def shell(plane, script, user="admin"):
@@ -33,22 +44,37 @@ def finish(process):
 
 
 @pytest.fixture(scope="module")
-def submitted(tmp_path_factory):
-    """The cluster after the first two steps of scheduling. Of the custom resources, it has only one PodGroup."""
+def with_job_controller(tmp_path_factory):
+    """A cluster without nodes. Of the custom resources, it has only one PodGroup."""
     if not INSTALLED:
         pytest.skip(ABSENT)
     plane = ControlPlane(tmp_path_factory.mktemp("guides"))
     try:
         plane.start()
         plane.component("kube-controller-manager --controllers job --flex-volume-plugin-dir flex")
-        plane.create(crd(COSCHEDULING, "PodGroup"), *nodes(2))
+        plane.create(crd(COSCHEDULING, "PodGroup"))
         plane.wait_for(GROUPS[0])
-        (plane.folder / "train.yaml").write_text(blocks(SCHEDULE, "yaml")[0])
-        finish(shell(plane, "".join(blocks(SCHEDULE, "sh")[:2])))
-        eventually(lambda: len(plane.items(PODS)) == 2)
         yield plane
     finally:
         plane.close()
+
+
+@pytest.fixture
+def submitted(with_job_controller):
+    """The cluster after the first two steps of scheduling. Each test has its own Job, since one test binds it."""
+    plane = with_job_controller
+    servers = len(plane.processes)
+    plane.create(*nodes(2))
+    (plane.folder / "train.yaml").write_text(blocks(SCHEDULE, "yaml")[0])
+    finish(shell(plane, "".join(blocks(SCHEDULE, "sh")[:2])))
+    eventually(lambda: plane.admin.get(JOB)["status"].get("active") == 2)
+    yield plane
+    for process in plane.processes[servers:]:
+        process.crash()
+    plane.kubectl("delete", "-f", "train.yaml")
+    eventually(lambda: plane.delete(PODS) or not plane.items(PODS))  # the controller must remove its finalizers
+    for path in (EVENTS, LEASES, "/api/v1/nodes"):
+        plane.delete(path)
 
 
 def test_both_ways_to_a_dump_give_the_same_answer(submitted):

@@ -1,7 +1,10 @@
 """The commands against a real API server, as the shipped ServiceAccount."""
 
+import itertools
 import json
+import threading
 from collections import Counter
+from contextlib import closing
 from pathlib import Path
 
 import yaml
@@ -18,10 +21,12 @@ from tests.scheduler.live.control_plane import (
     GROUPS,
     LEASES,
     PODS,
+    SERVICE_ACCOUNT,
     eventually,
     path_of,
 )
 from tests.scheduler.live.objects import VOLCANO, crd, gang, job, owned, pod
+from tests.scheduler.live.proxy import FaultyProxy
 
 READY = "scheduling pods with"
 
@@ -68,14 +73,25 @@ def test_a_gang_that_fits_is_bound_and_one_that_does_not_waits_whole(plane):
 
 
 def test_after_a_kill_a_restart_completes_the_gang_before_a_rival_can_take_its_nodes(plane):
+    binding_numbers, killed = itertools.count(), threading.Event()
+
+    def hold_all_bindings_but_the_first(_method, path, _body):
+        if "/binding" in path and next(binding_numbers) > 0:
+            killed.wait()
+            return 503
+
     plane.create(*job("big", 160, cpu="50m"))
-    version = plane.admin.get(PODS, limit=1)["metadata"]["resourceVersion"]
-    first = plane.gangsched("schedule", "--lease-seconds", "4", "--qps", "50", "--burst", "1")
-    next(event for event, _ in plane.admin.watch(PODS, version) if event == "MODIFIED")
-    first.crash()
-    assert 0 < len(plane.bindings()) < 160
+    with closing(FaultyProxy(plane, hold_all_bindings_but_the_first, user="gangsched")):
+        first = plane.gangsched("schedule", "--lease-seconds", "600", user="proxy")
+        bound(plane, 1)
+        first.crash()
+        killed.set()
+    assert len(plane.bindings()) == 1
     plane.create(pod("rival", cpu="50m", priorityClassName="high"))
-    plane.gangsched("schedule").says("standing by").says("FailedScheduling default/rival")
+    second = plane.gangsched("schedule").says("standing by")
+    # A Lease that is short from the start could lapse before the first binding.
+    plane.admin.request("PATCH", f"{LEASES}/gangsched", {"spec": {"leaseDurationSeconds": 1}})
+    second.says("FailedScheduling default/rival")
     bindings = bound(plane, 160)
     assert "rival" not in bindings
     assert Counter(bindings.values()) == {"n1": 80, "n2": 80}
@@ -141,6 +157,7 @@ def test_a_user_of_one_namespace_gets_its_jobs_and_is_told_what_is_unknown(plane
     config["users"][0]["user"]["as"], config["contexts"][0]["context"]["namespace"] = "ann", "vision"
     Path(plane.kubeconfig("ann")).write_text(json.dumps(config))
     try:
+        eventually(lambda: plane.allows("ann", "list", "pods", namespace="vision"))
         for name, job_key in (("pod/train", "pod/vision/train"), ("job/later", "job/vision/later")):
             answer = json.loads(command(plane, "why", name, "-o", "json", user="ann").stdout)
             assert (answer["job"], answer["bound"]) == (job_key, 0)
@@ -278,31 +295,10 @@ def test_a_recording_has_kueues_workloads_if_it_may_list_them(plane):
 
         others = [rule for rule in rules if rule["apiGroups"] != ["kueue.x-k8s.io"]]
         plane.admin.request("PATCH", role_path, {"rules": others})
+        eventually(lambda: not plane.allows(SERVICE_ACCOUNT, "list", "workloads", group="kueue.x-k8s.io"))
         without = command(plane, "record", "--duration", "1s", "--out", str(plane.folder / "without.jsonl"))
         assert (without.exit_code, "forbidden to list workloads.kueue.x-k8s.io" in without.stderr) == (0, True)
         assert len(replay_trace(plane.folder / "without.jsonl").jobs) == 1
     finally:
         plane.admin.request("PATCH", role_path, {"rules": rules})
         plane.delete(f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{definition['metadata']['name']}")
-
-
-def test_scheduling_and_recording_go_on_after_the_api_server_restarts(plane):
-    trace = plane.folder / "restart.jsonl"
-    plane.create(pod("old", cpu=4, nodeName="n1"), *job("waits", 2, cpu=4))
-    recorder = plane.gangsched("record", "--out", trace).says("recording to")
-    keeps_lease = plane.gangsched("schedule", "--lease-seconds", "600").says("FailedScheduling default/waits-1")
-    lease_role = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles/gangsched-lease"
-    role = plane.admin.get(lease_role)
-    role["rules"][1]["resourceNames"].append("other")
-    plane.admin.request("PUT", lease_role, role)
-    loses_lease = plane.gangsched("schedule", "--lease-seconds", "4", "--scheduler-name", "other").says(READY)
-    plane.api_server.crash()
-    loses_lease.says("the Lease could not be renewed")
-    plane.start_api_server()
-    plane.delete(f"{PODS}/old")
-    plane.create(pod("new", cpu=0, schedulerName="other"))
-    assert sorted(bound(plane, 3)) == ["new", "waits-0", "waits-1"]
-    assert keeps_lease.log.read_text().count(READY) == 1
-    eventually(lambda: '"name":"new"' in trace.read_text())
-    assert recorder.stop() == 0
-    assert len(replay_trace(trace, check=True).bindings) == 4

@@ -2,6 +2,7 @@
 
 import json
 import sys
+from contextlib import closing
 
 import pytest
 
@@ -27,7 +28,6 @@ def cluster(tmp_path):
     plane = ControlPlane(tmp_path)
     try:
         plane.start()
-        plane.component("kube-controller-manager --controllers job --flex-volume-plugin-dir flex")
         plane.component("kube-scheduler")
         yield plane
     finally:
@@ -35,6 +35,7 @@ def cluster(tmp_path):
 
 
 def test_the_service_counts_what_fits_as_the_cluster_changes(cluster):
+    job_controller = cluster.component("kube-controller-manager --controllers job --flex-volume-plugin-dir flex")
     mirror, ask = blocks(GUIDE, "python")
     (cluster.folder / "mirror.py").write_text(mirror)
     cluster.create(node("n1"))
@@ -54,8 +55,9 @@ def test_the_service_counts_what_fits_as_the_cluster_changes(cluster):
     becomes(4)
 
     failed = '{"status": {"phase": "Failed"}}'
-    cluster.kubectl("patch", "pod", first, "--subresource=status", "--type=merge", "-p", failed)
-    becomes(6)  # the Job controller waits 10 seconds before it replaces the pod
+    with job_controller.paused():  # or it might replace the pod before the service has answered
+        cluster.kubectl("patch", "pod", first, "--subresource=status", "--type=merge", "-p", failed)
+        becomes(6)
     eventually(lambda: len(cluster.bindings()) == 3)
     becomes(4)
 
@@ -91,18 +93,22 @@ def test_an_engine_that_follows_the_watch_answers_as_one_that_is_given_the_list(
     nodes, version = cluster.admin.get("/api/v1/nodes"), cluster.admin.get(PODS)["metadata"]["resourceVersion"]
     follower = Engine()
     follower.apply(nodes)
+    followed_versions = {}
 
     def compare():
-        """Follow the watch until a second passes without a change. Returns the victims that both engines name."""
+        """List the pods, and follow the watch up to their versions. Returns the victims that both engines name."""
         nonlocal version
-        while True:
-            pods = cluster.admin.get(PODS)
-            events = [each for each in cluster.admin.watch(PODS, version, 1) if each[0] != "BOOKMARK"]
-            if not events:
-                break
-            for kind, manifest in events:
+        pods = cluster.admin.get(PODS)
+        listed_versions = {each["metadata"]["name"]: each["metadata"]["resourceVersion"] for each in pods["items"]}
+        with closing(cluster.admin.watch(PODS, version, 60)) as watch:
+            changes = (event for event in watch if event[0] != "BOOKMARK")
+            while followed_versions != listed_versions:
+                kind, manifest = next(changes)
                 follower.apply({"type": kind, "object": manifest})
-                version = manifest["metadata"]["resourceVersion"]
+                name, version = manifest["metadata"]["name"], manifest["metadata"]["resourceVersion"]
+                followed_versions[name] = version
+                if kind == "DELETED":
+                    del followed_versions[name]
         listed = Engine()
         listed.apply(nodes, pods)
         expected = answers(listed)
@@ -128,4 +134,5 @@ def test_an_engine_that_follows_the_watch_answers_as_one_that_is_given_the_list(
     cluster.delete(f"{PODS}/youngest")
     start("urgent", 13)
     cluster.create(pod("youngest"))
+    eventually(lambda: cluster.items(PODS)["youngest"]["status"].get("conditions"))
     assert compare() == ["default/middle"]
