@@ -92,7 +92,10 @@ def first(quick, values):
 
 
 def in_ci(*values):
-    """Make a parameter row that CI runs and the default run leaves out, such as a larger size of a quick case."""
+    """Make a parameter row that CI runs and the default run leaves out.
+
+    CI runs the quick rows too, so use ``steps`` for a longer run that would repeat one of them.
+    """
     return pytest.param(*values, marks=(pytest.mark.slow, pytest.mark.slow_in_ci))
 
 

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from operator import attrgetter
-from pathlib import Path
 from typing import Any
 
 import pytest
 from attrs import frozen
 
 from gangsched.conform.compare import differences
-from gangsched.conform.documents import read_scenarios
 from gangsched.conform.errors import ConformError
 from gangsched.conform.fields import KNOWN, Fields
-
-HERE = Path(__file__).parent
+from tests.conformance.recordings import recorded
 
 
 @frozen
@@ -89,6 +86,6 @@ def test_every_field_of_the_recordings_is_known() -> None:
             for item in value:
                 visit(item, last)
 
-    for scenario in read_scenarios([HERE / "kube", HERE / "node-plugins" / "cases"]):
+    for scenario in (*recorded("kube"), *recorded("node-plugins/cases")):
         visit(scenario.document.get("records", scenario.document.get("want")), "")
     assert unknown == set()

@@ -6,14 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from gangsched.conform.documents import read_scenarios
 from gangsched.conform.runner import play
 from gangsched.conform.scenario import Options, Outcome, Scenario
 from tests.budget import in_ci
-from tests.conformance.recordings import PARTS, part_of_all_random
+from tests.conformance.recordings import PARTS, part_of_all_random, recorded
 
 HERE = Path(__file__).parent
-FOLDERS = [HERE / "kube", HERE / "node-plugins"]
+SCENARIOS = (*recorded("kube"), *recorded("node-plugins"))
 EXPECTED = frozenset((HERE / "expected_to_pass.txt").read_text(encoding="utf-8").splitlines())
 
 pytestmark = pytest.mark.conformance
@@ -26,7 +25,7 @@ def explain(outcome: Outcome) -> str:
 
 def recordings():
     """Yield every recording. The default run takes the named ones and one in 16 of the generated ones."""
-    for number, scenario in enumerate(read_scenarios(FOLDERS)):
+    for number, scenario in enumerate(SCENARIOS):
         is_extra = scenario.name.startswith(("random", "wild")) and number % 16 != 0
         yield in_ci(scenario) if is_extra else scenario
 
@@ -41,7 +40,7 @@ def test_recording(scenario: Scenario) -> None:
 
 
 def test_the_list_names_recordings_only() -> None:
-    names = {scenario.name for scenario in read_scenarios(FOLDERS)}
+    names = {scenario.name for scenario in SCENARIOS}
     assert sorted(EXPECTED - names) == []
 
 

@@ -18,7 +18,7 @@ from gangsched.replay.playing.player import Player
 from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
-from tests.budget import first, in_ci
+from tests.budget import first, steps
 from tests.scheduler.replay.traces import add, delete, group, node, pod, update, write
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "philly-10-days.csv.gz"
@@ -148,7 +148,7 @@ def compare(path: Path, seeds: range) -> None:
     assert skipping < 0.8 * carried_out, "nobody slept"
 
 
-@pytest.mark.parametrize("seeds", [range(3), in_ci(range(15)), *first(0, [range(15, 30), range(30, 45)])], ids=str)
+@pytest.mark.parametrize("seeds", [range(steps(3, 15)), *first(0, [range(15, 30), range(30, 45)])], ids=str)
 def test_idle_retries_are_as_good_as_carried_out(tmp_path: Path, seeds: range) -> None:
     compare(tmp_path, seeds)
 

@@ -13,7 +13,7 @@ from gangsched.host.default import Host
 from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
-from tests.budget import in_ci
+from tests.budget import steps
 from tests.in_full import in_full
 from tests.properties.fair_story import fair_configuration
 
@@ -74,7 +74,7 @@ def _gang(rng: Random, number: int) -> Iterator[ClusterObject]:
 
 @pytest.mark.quick(every=3)
 @pytest.mark.parametrize("tiers", ["proportion", "capacity", "drf"])
-@pytest.mark.parametrize("stories", [1, in_ci(3)])
+@pytest.mark.parametrize("stories", [steps(1, 3)])
 def test_what_is_remembered_is_what_would_be_found(tiers: str, stories: int) -> None:
     hits = 0
     for seed in range(stories):

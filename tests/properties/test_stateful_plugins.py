@@ -6,7 +6,7 @@ import pytest
 
 from gangsched import Settings, replay_trace
 from gangsched_framework.api import GPU, unresolvable
-from tests.budget import in_ci
+from tests.budget import steps
 
 
 class Agent:
@@ -93,8 +93,8 @@ def play(rows, plugin, settings):
 @pytest.mark.quick(only=["Scores-True-one priority-quick", "FiltersAfterPreFilter-False-one priority-quick"])
 @pytest.mark.parametrize(
     "seeds",
-    [range(1, 2), in_ci(range(2)), pytest.param(range(2, 30), marks=pytest.mark.slow)],
-    ids=["quick", "few", "many"],
+    [steps(range(1, 2), range(2)), pytest.param(range(2, 30), marks=pytest.mark.slow)],
+    ids=["quick", "many"],
 )
 @pytest.mark.parametrize("priorities", [(0,), (0, 0, 5)], ids=["one priority", "two priorities"])
 @pytest.mark.parametrize(

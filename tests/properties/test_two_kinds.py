@@ -22,7 +22,7 @@ from gangsched_framework.objects import ClusterObject
 from gangsched_framework.profile import Profile
 from gangsched_framework.testing import PodBuilder, make_node, make_pod, make_pod_group
 from gangsched_plugins.default_registry import default_registry
-from tests.budget import first, in_ci
+from tests.budget import first, steps
 from tests.properties.objects import GPU, one_in, some
 from tests.properties.same import assert_same_state, step_alike
 
@@ -156,7 +156,7 @@ def live(seed: int) -> None:
     cores.work_off()
 
 
-@pytest.mark.parametrize("part", [range(0, SEEDS, 16), in_ci(PARTS[0]), *first(0, PARTS[1:])], ids=str)
+@pytest.mark.parametrize("part", [steps(range(0, SEEDS, 16), PARTS[0]), *first(0, PARTS[1:])], ids=str)
 def test_they_fare_as_by_the_per_node_form(part: range) -> None:
     for seed in part:
         live(seed)

@@ -11,7 +11,7 @@ from gangsched_framework.objects import Node, Pod, PodDisruptionBudget, PodGroup
 from gangsched_framework.pod_spec import LabelSelector
 from gangsched_framework.policies import NodeGroupAffinity
 from gangsched_framework.quantity import UNIT
-from tests.budget import in_ci
+from tests.budget import steps
 from tests.properties.test_volcano_sessions import Story, configuration
 
 RACKS = {"n1": "r1", "n2": "r1", "n3": "r2", "n4": "r2", "n5": "r3", "n6": "r3", "n7": "r4"}
@@ -125,7 +125,7 @@ class TopologyStory(Story):
             self.seen[f"tier {tier}"] += 1
 
 
-@pytest.mark.parametrize("seeds", [(4, 6), in_ci(range(10))])
+@pytest.mark.parametrize("seeds", [steps((4, 6), range(10))])
 def test_jobs_keep_to_their_tiers_and_sessions_equal_the_plain_ones(tmp_path, seeds):
     seen = sum((TopologyStory(seed, tmp_path).play(25) for seed in seeds), Counter())
     assert set(+seen) >= {

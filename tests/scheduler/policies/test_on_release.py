@@ -10,7 +10,7 @@ from gangsched import Engine, replay_trace
 from gangsched.engine.model.settings import Settings
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from gangsched_queue.on_release.lane_tree import PlainLanes
-from tests.budget import in_ci
+from tests.budget import steps
 from tests.properties.test_idle_retries import Story
 from tests.scheduler.replay.traces import write
 
@@ -116,8 +116,8 @@ def test_decisions_equal_the_oracles(tmp_path, policy, seeds):
 @pytest.mark.parametrize("policy", ["sjf", "easy", "drf", "hdrf", "proportion", "fairshare"])
 @pytest.mark.parametrize(
     "seeds",
-    [range(1), in_ci(range(2)), pytest.param(range(2, 12), marks=pytest.mark.slow)],
-    ids=["quick", "few", "many"],
+    [range(steps(1, 2)), pytest.param(range(2, 12), marks=pytest.mark.slow)],
+    ids=["quick", "many"],
 )
 def test_the_lane_tree_makes_the_attempts_of_the_plain_search(policy, seeds):
     def attempts(rows, lane_tree):

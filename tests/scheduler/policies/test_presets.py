@@ -12,7 +12,7 @@ import yaml
 from gangsched import Engine, replay_trace
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import Queue
-from tests.budget import in_ci
+from tests.budget import steps
 from tests.scheduler.policies.simulator import start_times
 
 HEAD = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
@@ -34,8 +34,8 @@ def starts(jobs, nodes=1, **options):
 @pytest.mark.parametrize("policy", BATCH)
 @pytest.mark.parametrize(
     "seeds",
-    [range(4), in_ci(range(8)), pytest.param(range(8, 120), marks=pytest.mark.slow)],
-    ids=["quick", "few", "many"],
+    [range(steps(4, 8)), pytest.param(range(8, 120), marks=pytest.mark.slow)],
+    ids=["quick", "many"],
 )
 def test_start_times_equal_those_of_the_simulator(policy, seeds):
     for seed in seeds:

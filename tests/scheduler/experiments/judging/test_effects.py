@@ -3,6 +3,7 @@
 import math
 import random
 import re
+from functools import cache
 
 import numpy as np
 import pytest
@@ -52,11 +53,16 @@ def headline(result, value=None):
 # --- the interval -----------------------------------------------------------------------------------------------------
 
 
+@cache
+def jobs_of_the_week(policy, seed):
+    return replay_trace(week(), "1x8gpu", policy=policy, seed=seed, resample="days", quiet=True).jobs
+
+
 def scipy_interval(policies, seeds, statistic, queue=None):
     """The rule, from single replays: the smallest interval that holds the jackknife's and the resamples'."""
 
     def times(policy, seed):
-        jobs = replay_trace(week(), "1x8gpu", policy=policy, seed=seed, resample="days", quiet=True).jobs
+        jobs = jobs_of_the_week(policy, seed)
         first = min(job["created"] for job in jobs)
         last_whole = (max(job["created"] for job in jobs) - first) // DAY - 1
         own = [job for job in jobs if queue in (None, job["queue"])]

@@ -17,7 +17,7 @@ from gangsched.replay.results.summary import summarise
 from gangsched.replay.results.text import replay_text
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
-from tests.budget import in_ci
+from tests.budget import steps
 from tests.scheduler.cli.command import gangsched_json
 from tests.scheduler.replay.play import SECOND, play
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update, write
@@ -330,7 +330,7 @@ def _play(trace: str, *, idle: bool, **options: Any) -> tuple[dict[str, object],
 
 @pytest.mark.quick(every=3)
 @pytest.mark.parametrize("options", [{}, {"grace": 4 * SECOND}, {"evicted": "lost"}], ids=str)
-@pytest.mark.parametrize("stories", [1, in_ci(3)])
+@pytest.mark.parametrize("stories", [steps(1, 3)])
 def test_idle_retries_leave_evictions_as_they_are(tmp_path: Path, options: dict[str, Any], stories: int) -> None:
     evicted = 0
     for seed in range(stories):

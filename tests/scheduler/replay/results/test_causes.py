@@ -13,7 +13,7 @@ from gangsched import GangschedError, compare, replay_trace
 from gangsched.config.policies import POLICIES
 from tests import kueue_manifests as kueue
 from tests import pool_manifests as pools
-from tests.budget import in_ci
+from tests.budget import steps
 from tests.scheduler.cli.command import gangsched
 
 NO_GROUPS = "GenericWorkload=false,TopologyAwareWorkloadScheduling=false,CompositePodGroup=false"
@@ -289,7 +289,7 @@ def by_brute_force(run, racks):
         ("conservative", False),
     ],
 )
-@pytest.mark.parametrize("traces", [1, in_ci(3)])
+@pytest.mark.parametrize("traces", [steps(1, 3)])
 def test_random_traces_against_brute_force(policy, racks, traces):
     for seed in range(traces):
         options = dict(policy=policy, topology="rack" if racks else None, quiet=True)
