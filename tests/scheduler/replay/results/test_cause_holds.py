@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import replay_trace
+from gangsched_framework.api import unschedulable
 from tests import claim_manifests as claims
 from tests import kueue_manifests as kueue
 from tests.scheduler.engine.volcano import racks
@@ -128,6 +129,12 @@ def test_a_lone_job_is_held_by_no_reservation_or_share(causes, policy):
     assert found == {"fragmentation": END}
 
 
+def test_beside_a_second_waiting_job_backfill_may_be_what_holds_it(causes):
+    own, first, second = gang(2, 2, 3)
+    objects = in_rack("a", "a", "3"), in_rack("b", "b", "4"), own, first, changed(second, nodeSelector={"rack": "a"})
+    assert causes(*objects, pod("large", "9"), policy="easy") == {"order": END, "capacity": END}
+
+
 @pytest.mark.parametrize("plugin", ["proportion", "capacity"])
 def test_a_job_blocks_itself_once_its_queue_has_room(causes, plugin):
     """For 30 s, a pod on a third node holds too much of the queue's capability."""
@@ -169,6 +176,14 @@ def test_a_job_that_a_session_passes_over(causes, of_pod, plugins, expected):
     objects = [*([volume, claim] if "volumes" in of_pod else []), *misplaced(**of_pod)]
     found = causes(*objects, add(50.25, node("tiny", "0")), policy="volcano", config=conf(second=plugins))
     assert found == expected
+
+
+def test_a_plugin_that_refuses_the_whole_group_is_other(causes):
+    class NoGroups:
+        def placement_feasible(self, state, group, progress):
+            return unschedulable("no group may start") if progress.scheduled == 2 else None
+
+    assert causes(node("n"), *gang(2, 1, 2), plugins=[NoGroups]) == {"other": END}
 
 
 def test_a_host_port_that_is_taken_is_other_for_each_job(causes):
@@ -329,8 +344,11 @@ def test_a_gang_lacks_the_minimum_of_each_role_first(causes, minimum, of_roles, 
     assert found == {cause: END}
 
 
-@pytest.mark.parametrize(("models", "cause"), [([9], "capacity"), ([9, 5], "fragmentation")])
-def test_spare_pods_do_not_stand_in_for_a_subgroup_that_the_gang_needs(causes, models, cause):
+@pytest.mark.parametrize(
+    ("policy", "models", "cause"),
+    [("volcano", [9], "capacity"), ("volcano", [9, 5], "fragmentation"), ("kube", [9], "other")],
+)
+def test_only_under_volcano_spare_pods_do_not_stand_in_for_a_needed_subgroup(causes, policy, models, cause):
     own = claims.manifest("scheduling.volcano.sh/v1beta1", "PodGroup", "g")
     own["spec"], pods = {"minMember": 2, "subGroupPolicy": []}, []
     for role, sizes in {"front": [1, 1, 1], "model": models}.items():
@@ -339,7 +357,9 @@ def test_spare_pods_do_not_stand_in_for_a_subgroup_that_the_gang_needs(causes, m
         for at, cpu in enumerate(sizes):
             labels = {"role": role, "replica": str(at)}
             pods.append(changed(pod(f"{role}-{at}", str(cpu)), labels, {"scheduling.k8s.io/group-name": "g"}))
-    assert causes(*TWO_NODES, own, *pods, policy="volcano") == {cause: END}
+    if policy == "kube":  # it would start the gang with its spare pods
+        pods = [each | {"spec": each["spec"] | GATED} for each in pods]
+    assert causes(*TWO_NODES, own, *pods, policy=policy) == {cause: END}
 
 
 @pytest.mark.parametrize("needs, cause", [("a=1,b=1", "fragmentation"), ("a=1,c=1", "capacity")])
@@ -378,9 +398,10 @@ def test_a_tree_lacks_its_next_group_once_the_smallest_is_deleted(causes):
     assert causes(*TWO_NODES, composite("top", 1), *groups, *gone) == {"fragmentation": 40, "capacity": 60}
 
 
-def test_a_gated_group_is_the_last_choice_of_a_tree(causes):
-    small, member = gang(1, 1, name="g", parent="top")
-    groups = [small, changed(member, schedulingGates=[{"name": "wait"}]), *gang(1, 9, name="h", parent="top")]
+@pytest.mark.parametrize("size", [1, 2])
+def test_a_gated_group_is_the_last_choice_of_a_tree(causes, size):
+    *small, member = gang(size, *[1] * size, name="g", parent="top")
+    groups = [*small, changed(member, schedulingGates=[{"name": "wait"}]), *gang(1, 9, name="h", parent="top")]
     assert causes(*TWO_NODES, composite("top", 1), *groups) == {"capacity": END}
 
 

@@ -56,6 +56,13 @@ def test_fixed_nodes_and_a_pool_s_minimum_cost_the_same_however_long_the_last_jo
     assert play(jobs(0, HOUR, duration=99 * HOUR), price="X=1", **cluster).summary["cost_per_day"] == 48
 
 
+def test_after_the_last_arrival_a_pool_pays_only_for_the_nodes_above_its_minimum():
+    summary = play(jobs(0, 24 * HOUR, 24 * HOUR), pool="1..2x8gpu", boot=600, price={"gpu": 1}).summary
+    hours_of_second_node = (summary["node_seconds"] - summary["end_seconds"]) / HOUR
+    assert summary["cost_per_day"] == pytest.approx(24 + hours_of_second_node)
+    assert "leaves out" not in str(summary.get("warnings"))
+
+
 def test_the_cost_covers_the_whole_replay_if_all_jobs_arrive_at_once():
     summary = play(jobs(HOUR, HOUR), **POOL).summary
     assert summary["cost_period_seconds"] == summary["end_seconds"]

@@ -303,3 +303,14 @@ def test_a_deadlock_of_one_job_has_its_own_words_and_shows_the_held_gpu_time():
 def test_only_the_jobs_of_a_table_can_be_in_a_deadlock(tmp_path):
     events = [add(0, node("n1")), add(0, group("g", 2)), add(0, pod("a", in_group="g", nodeName="n1"))]
     assert "deadlock" not in replayed(tmp_path, events).summary
+
+
+def test_the_queues_are_in_hours_although_their_excess_is_less_than_one():
+    jobs = [row(name, duration=3600, gpus=4, queue=name) for name in "ab"]
+    assert "are GPU hours over the whole replay" in repr(noted(jobs, nodes="1x8gpu", policy="drf"))
+
+
+@pytest.mark.parametrize(("wait", "duration", "is_advised"), [(600, 100, True), (600, 99_000, False), (50, 9, False)])
+def test_causes_are_advised_if_jobs_wait_beside_idle_nodes_for_a_minute_and_a_tenth(wait, duration, is_advised):
+    jobs = [row("a", duration=wait, gpu_model="X"), row("b", duration=duration, gpu_model="X")]
+    assert ("--causes" in repr(noted(jobs, nodes=["1x8gpu,model=X", "9x8gpu,model=Y"], policy="fifo"))) == is_advised

@@ -10,8 +10,9 @@ import pytest
 from gangsched import replay_trace
 from gangsched.replay.results.summary import summarise
 from gangsched.replay.results.text import replay_text
+from tests.scheduler.replay.noted import replayed
 from tests.scheduler.replay.play import SECOND, play
-from tests.scheduler.replay.traces import add, delete, group, node, pod, write
+from tests.scheduler.replay.traces import add, delete, group, node, pod, update, write
 
 GPU = "nvidia.com/gpu"
 TRACE = [
@@ -120,3 +121,23 @@ def test_a_job_that_never_starts_names_the_resource_that_the_nodes_lack(size, re
     job = {"submit": 0, "duration": 5, "pods": 1, "gpus": 1, **size}
     replay = replay_trace([job], "2x8gpu,cpu=8,memory=64Gi", policy="fifo", full_engine=full_engine, quiet=True)
     assert replay.summary["never_placed"][0]["why"] == f"0/2 nodes are available: 2 Insufficient {resource}."
+
+
+def test_a_short_job_that_starts_at_once_has_a_slowdown_of_one(tmp_path) -> None:
+    replay = replayed(tmp_path, [add(0, node("n")), add(0, pod("p", duration="1s"))])
+    assert replay.summary["bounded_slowdown"]["mean"] == 1
+
+
+def test_the_slowdown_of_a_job_without_a_duration_counts_the_time_that_it_ran(tmp_path) -> None:
+    events = [
+        add(0, node("small", "0")),
+        add(100, pod("p")),
+        add(200, node("n")),
+        update(300, pod("p") | {"status": {"phase": "Succeeded"}}),
+    ]
+    assert replayed(tmp_path, events, retry="on-release").summary["bounded_slowdown"]["mean"] == 2
+
+
+def test_a_few_jobs_with_gpus_among_many_that_ask_for_nothing_make_gpus_the_main_resource() -> None:
+    jobs = [{"submit": 0, "duration": 1, "gpus": gpus} for gpus in (1, *[0] * 10)]
+    assert replay_trace(jobs, "1x8gpu", quiet=True).figures.main_resource == "gpu"

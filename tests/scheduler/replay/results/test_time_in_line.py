@@ -162,3 +162,8 @@ def test_until_cuts_a_replay_whose_work_only_waits_for_kueues_backoff(tmp_path):
     too_wide = dict(name="wide", submit=0, duration=60, pods=2, gpus=16)
     queues = [kueue.kueue("ResourceFlavor", "a"), *kueue.queue("default", 16)]
     assert queued(tmp_path, [too_wide], policy="kueue", queues=queues, until=1830) == [1830]
+
+
+def test_a_job_whose_replacement_pod_never_starts_is_in_line_until_the_end():
+    evicted, replacement = PodTimes(5, None, 20), PodTimes(None, None, None)
+    assert spans_from_pods(created=0, placed=5, minimum=1, pods=[evicted, replacement], end=90) == [(0, 5), (20, 90)]

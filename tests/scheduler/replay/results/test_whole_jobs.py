@@ -420,3 +420,8 @@ def test_a_replay_under_volcano_warns_of_a_tree_once():
     played(*added(0, EITHER), policy="volcano", retry=None, quiet=False, on_note=notes.append)
     (warning,) = [text for text in map(str, notes) if "tree" in text]
     assert "Volcano knows no CompositePodGroup" in warning
+
+
+def test_a_tree_without_a_duration_of_its_own_has_that_of_its_longest_child():
+    objects = tree(2, child("a", duration="30s"), child("b", duration="70s"), duration="")
+    assert cells(played(*added(0, objects)).whole_jobs, "duration") == [(70,)]
