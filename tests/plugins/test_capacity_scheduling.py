@@ -6,6 +6,7 @@ import pytest
 
 from gangsched import Engine, InputError
 from gangsched_framework.state.namespace_requests import NamespaceRequests
+from gangsched_framework.testing import make_composite_pod_group, make_pod_group
 from gangsched_plugins.capacity_scheduling import CapacityScheduling
 from tests.plugins.ported import (
     CAPACITY,
@@ -203,9 +204,46 @@ def test_default_preemption_does_not_evict_guaranteed_pods_to_lift_a_gangs_quota
     assert evicted(engine_of(HELM, cluster, gang("a/g", 2, 2, priority=9))) == []
 
 
+def test_default_preemption_evicts_nobody_for_a_gang_of_which_the_quota_admits_only_a_part():
+    cluster = [node("n", 4), quota("a", 2), quota("b", 4), pod("b/low", 4, on="n")]
+    engine = engine_of(HELM, cluster, gang("a/g", 2, 2, priority=9))
+    assert (evicted(engine), bound(engine)) == ([], [])
+
+
+def test_a_gang_preempts_within_its_quota_although_another_plugins_limit_is_far_away():
+    class NoLimit:
+        judges_pod_alone = True
+
+        def rests_on(self, pods):
+            return ()
+
+        def pre_filter(self, state, pod, nodes):
+            return None, None
+
+        def clears(self, pod):
+            return True
+
+    cluster = [node("n"), quota("a", 4, 4), pod("a/low", 4, on="n")]
+    assert evicted(engine_of(CAPACITY, cluster, gang("a/g", 2, 2, priority=9), plugins=[NoLimit])) == ["low"]
+
+
+def test_the_pods_of_a_failed_child_cost_no_further_victim_although_they_exceed_the_quota():
+    def member(name, group):
+        return pod(f"a/{name}", 4, priority=9, schedulingGroup={"podGroupName": group})
+
+    tree = [make_composite_pod_group("tree", "a").min_group_count(1).priority(9).obj()]
+    for name, minimum in (("fails", 2), ("starts", 1)):
+        tree.append(make_pod_group(name, "a").parent("tree").min_count(minimum).priority(9).obj())
+    tree += [member("f0", "fails"), member("f1", "fails"), member("s", "starts")]
+    cluster = [node("n"), quota("a", 4, 4), pod("a/low", 8, on="n"), pod("a/bystander", 0, on="n")]
+    engine = engine_of(CAPACITY, cluster, tree, group_scheduling={"preCheck": False})
+    assert (evicted(engine), bound(engine)) == (["low"], ["s"])
+
+
 def test_default_preemption_still_serves_a_gang_that_its_quota_admits():
     cluster = [node("n"), quota("a", 8), pod("c/low", 8, on="n")]
-    assert evicted(engine_of(HELM, cluster, gang("a/g", 2, 4, priority=9))) == ["low"]
+    engine = engine_of(HELM, cluster, gang("a/g", 2, 4, priority=9))
+    assert (evicted(engine), bound(engine)) == (["low"], ["g-0", "g-1"])
 
 
 def test_an_older_configuration_may_enable_each_point():

@@ -203,6 +203,15 @@ PLAIN = [
         groups=(leaf("g", 1),),
     ),
     Case(
+        "in a tree, the priority of the root decides",
+        waiting(cpu=2),
+        [node("n1")],
+        [running("a", "n1", group="g")],
+        "preemption: 0/1 nodes are available: 1 No preemption victims found for incoming pod.",
+        nominated="",
+        groups=(inner("r", priority=10), leaf("g", 1, parent="r")),
+    ),
+    Case(
         "the priority of the group decides, not the pod's",
         waiting(cpu=2),
         [node("n1")],
@@ -240,6 +249,11 @@ RANKING: list[tuple[str, list[Pod], str]] = [
         "n2",
     ),
     ("the younger one goes", [running("a", "n1", 2, at=1), running("b", "n2", 2, at=2)], "n2"),
+    (
+        "the oldest victim of each node is compared",
+        [running("a", "n1", at=1), running("b", "n1", at=9), running("c", "n2", at=2), running("d", "n2", at=3)],
+        "n2",
+    ),
     ("the first node wins", [running("a", "n1", 2), running("b", "n2", 2)], "n1"),
 ]  # fmt: skip
 
@@ -259,6 +273,13 @@ DRAWS: list[tuple[str, list[PodDisruptionBudget], list[Pod], str]] = [
         [running("a", "n1", 2, group="g", app="db"), running("b", "n3", 0, group="g"),
          running("c", "n2", priority=-1, app="db"), running("d", "n2", priority=-1, app="db")],
         "n1",
+    ),
+    (
+        "a malformed budget does not hide the next one",
+        [PodDisruptionBudget("default", "b", LabelSelector(match_expressions=(Requirement("app", "In", ()),))),
+         budget("db")],
+        [running("a", "n1", 2, app="db"), running("b", "n2", 2, priority=9)],
+        "n2",
     ),
     (
         "a pod without labels breaks no budget, whatever its selector",
@@ -315,6 +336,17 @@ def test_the_search_ends_when_enough_candidates_are_found_and_one_breaks_no_budg
     assert result.nominated_node == "n3"
 
 
+@pytest.mark.parametrize(
+    ("args", "count", "candidates"),
+    [({}, 101, 100), ({"minCandidateNodesAbsolute": 1}, 99, 9), ({"minCandidateNodesAbsolute": 1}, 20, 2)],
+)
+def test_by_default_the_search_ends_after_a_tenth_of_the_nodes_and_at_least_100(args, count, candidates) -> None:
+    nodes = [node(f"n{at:03}") for at in range(count)]
+    ever_cheaper = [running(each.name, each.name, 2, priority=-at) for at, each in enumerate(nodes)]
+    result, _ = Arena(nodes, ever_cheaper, args=args).preempt(waiting())
+    assert result.nominated_node == nodes[candidates - 1].name
+
+
 CLEARED: list[tuple[str, list[str], bool, str, list[str]]] = [
     ("are cleared", [], False, "n1", ["lower"]),
     ("are left alone while their status does not show them", [], False, "", []),
@@ -357,6 +389,14 @@ def test_an_anti_affinity_that_goes_with_its_pod_makes_room() -> None:
     result, _ = arena.preempt(evolve(waiting(cpu=1), labels={"app": "web"}))
     assert result is not None
     assert [pod.name for pod in result.victims] == ["keeper"]
+
+
+def test_a_victims_pods_on_other_nodes_no_longer_repel_the_preemptor() -> None:
+    nodes = [node("n1", rack="r"), node("n2", cpu=1, rack="r")]
+    low = [running("a", "n1", group="g"), running("b", "n2", group="g", app="db")]
+    repels = make_pod("p").requests(cpu=2).priority(10).anti_affinity("rack", {"app": "db"}).obj()
+    result, _ = Arena(nodes, low, [leaf("g", whole=True)]).preempt(repels)
+    assert [pod.name for pod in result.victims] == ["a", "b"]
 
 
 # --- groups ---------------------------------------------------------------------------------------------------------
@@ -461,10 +501,15 @@ def test_what_goes_together(groups: list[Group], want: set[str]) -> None:
 @pytest.mark.parametrize(
     "groups, stays",
     [
+        ([leaf("g", 1)], "z"),
         ([leaf("g", 1, whole=True)], "z"),
         ([leaf("b", 1, whole=True), inner("c", whole=True), leaf("g", 1, parent="c")], "z"),
     ],
-    ids=["a group is more important than a pod", "a composite group is more important than a group"],
+    ids=[
+        "a member is more important than a lone pod",
+        "a group is more important than a pod",
+        "a composite group is more important than a group",
+    ],
 )
 def test_of_equal_priority_the_larger_kind_stays(groups: list[Group], stays: str) -> None:
     low = [running("a", "n1", 1, group="b" if len(groups) > 1 else ""), running("z", "n1", 1, group="g")]
@@ -480,6 +525,22 @@ def test_two_members_on_one_node_need_room_for_both() -> None:
     result, _ = Arena([node("n1", cpu=3)], low, [gang]).preempt_group(gang, members(2, cpu=1))
     assert result is not None
     assert [pod.name for pod in result.victims] == ["b", "a"]
+
+
+def test_one_members_rule_by_rack_evicts_a_group_of_which_it_repels_one_pod() -> None:
+    gang = leaf("high", 2, priority=10)
+    nodes = [node("n1", cpu=4, rack="r"), node("n2", cpu=1, rack="r")]
+    low = [running("a", "n2", 0, group="g"), running("b", "n2", 0, group="g", app="db")]
+    repels = make_pod("repels").requests(cpu=2).priority(10).in_group("high").anti_affinity("rack", {"app": "db"})
+    result, _ = Arena(nodes, low, [gang, leaf("g", whole=True)]).preempt_group(gang, [*members(1), repels.obj()])
+    assert [pod.name for pod in result.victims] == ["a", "b"]
+
+
+def test_a_member_of_a_victim_that_is_deleted_during_the_cycle_still_holds_its_node() -> None:
+    low = [running("a", "n1", group="g"), running("b", "n1", group="g")]
+    arena = Arena([node("n1")], low, [HIGH, leaf("g", whole=True)])
+    arena.snapshot.forest.delete_pod(low[1])  # the table is held
+    assert arena.preempt_group(HIGH, members(1))[0] is None
 
 
 def test_nobody_goes_for_a_gang_that_would_not_fit_into_an_empty_cluster() -> None:
@@ -597,6 +658,15 @@ def test_in_a_tree_of_five_levels_a_pod_of_two_units_breaks_the_preemption() -> 
     pods = [running("shallow", "n1", 1, group="flat"), running("deepest", "n1", 1, group="deep")]
     _, text = Arena([node("n1")], pods, [HIGH, *tree]).preempt_group(HIGH, members(1))
     assert text == f"{BROKEN}no corresponding pod shallow in pods of node n1"
+    pods += [running("far", "n2", 1, group="flat")]  # a plain pod meets the overlap on other nodes too
+    _, text = Arena([node("n1"), node("n2", cpu=1)], pods, tree).preempt(waiting())
+    assert text == "preemption: no corresponding pod far in pods of node n2"
+
+
+def test_a_member_of_a_victim_that_is_bound_during_the_cycle_is_no_victim_yet() -> None:
+    arena = Arena([node("n1")], [running("a", "n1", 2, group="low")], [HIGH, leaf("low", whole=True)])
+    arena.snapshot.forest.add_pod(running("late", "n1", 0, group="low"))  # the table is held
+    assert arena.preempt_group(HIGH, members(1))[1] == FOUND.format(1)
 
 
 # --- queueing -------------------------------------------------------------------------------------------------------

@@ -456,3 +456,11 @@ def test_the_key_orders_as_the_comparison_where_that_is_decisive(jobs: dict[str,
             difference = compare_paths(tree, left, right)
             if difference:
                 assert (path_key(tree, left) < path_key(tree, right)) == (difference < 0)
+
+
+def test_an_exhausted_resource_is_no_part_of_the_share_that_a_queue_sees() -> None:
+    """A queue whose jobs are all blocked waits for no free resource, but a queue below it may still grow."""
+    tree = HdrfTree(["cpu", "gpu"], [10, 10], "paper")
+    tree.set_job(tree.place(["lab", "a"], [1, 1]), "blocked", request=[11, 0], allocated=[10, 0])
+    tree.set_job(tree.place(["lab", "a", "b"], [1, 1, 1]), "grows", request=[0, 5], allocated=[0, 2])
+    assert path_key(tree, ["lab", "a"]) == ((False, 0.2), (False, 0.2))

@@ -134,6 +134,18 @@ def test_a_preemptor_whose_room_is_always_taken_stops_at_the_limit(size):
     assert "nominatedNodeName" not in live.get("g-0")["status"]
 
 
+def test_at_the_limit_a_terminating_victim_does_not_excuse_a_running_one():
+    live = SteppedHost(*nodes(1), *running(1), *preemptor(1), preempt=True)
+    for _ in range(MAX_PREEMPTIONS):
+        live.run(11)
+        live.remove("low-1")
+        live.put(pod("low-1", nodeName="n1"))
+    live.put(pod("leaving", nodeName="n1"), metadata={"deletionTimestamp": live.timestamp(3600 * 10**9)})
+    live.settle()
+    assert len(live.evicted) == MAX_PREEMPTIONS
+    assert "nominatedNodeName" not in live.get("g-0")["status"]
+
+
 def test_a_group_that_is_seen_before_its_priority_class_still_gets_that_priority():
     group, member = job("old", 1, VOLCANO, cpu=4, nodeName="n1")
     group["spec"]["priorityClassName"] = "late"
@@ -338,6 +350,72 @@ def test_a_surplus_member_goes_before_a_gang_is_broken():
     assert (len(live.settle()), live.evicted) == (1, ["low-3"])
 
 
+def native(name, minimum, mode="single", parent=None, kind="PodGroup"):
+    policy = {"gang": {"minCount" if kind == "PodGroup" else "minGroupCount": minimum}}
+    spec = {"schedulingPolicy": policy, "disruptionMode": {mode: {}}, "parentCompositePodGroupName": parent}
+    return manifest("scheduling.k8s.io/v1alpha3", kind, name, spec=spec)
+
+
+def tree(mode="single", **minimums):
+    leaves = [native(name, minimum, parent="tree") for name, minimum in minimums.items()]
+    return [native("tree", len(leaves), mode, kind="CompositePodGroup"), *leaves]
+
+
+def on(node, *groups):
+    """A running pod for each of these groups, named n1-0, n1-1 and so on. '' is no group."""
+    return [pod(f"{node}-{index}", nodeName=node, group=group) for index, group in enumerate(groups)]
+
+
+def nominated_node(objects, as_gang, overdue=None):
+    """The node that a preemptor empties, n1 or n2. ``overdue`` has the seconds since each pod's grace period ended."""
+    live = SteppedHost(*nodes(3), pod("top", nodeName="n3", priority=99), *objects, preempt=True)
+    live.run(1000)
+    for name, seconds in (overdue or {}).items():
+        live.put(live.get(name), metadata={"deletionTimestamp": live.timestamp((1000 - seconds) * 10**9)})
+    for each in job("g", 1, cpu=4, priority=9) if as_gang else preemptor(1):
+        live.put(each)
+    live.run()
+    return live.get("g-0")["status"]["nominatedNodeName"]
+
+
+# Of two equal nodes, a preemptor takes n1.
+BROKEN_GANGS = {
+    "a group of one is no gang": ([native("a", 1), *on("n1", "a"), *on("n2", "")], "n1"),
+    "unless it is in a tree": ([*tree(a=1), *on("n1", "a"), *on("n2", "")], "n2"),
+    "a lone pod before a surplus member": ([native("a", 2), *on("n1", "a"), *on("n2", ""), *on("n3", *"aa")], "n2"),
+    "a tree that goes whole counts as its largest gang": (
+        [*tree("all", a=1, b=3), native("c", 2), *on("n1", "a"), *on("n2", "c"), *on("n3", *"bbbc")],
+        "n2",
+    ),
+    "two gangs of one tree count once": (
+        [*tree(a=2, b=2), native("c", 3), *on("n1", *"cc"), *on("n2", *"ab"), *on("n3", *"abc")],
+        "n2",
+    ),
+    "a lone pod does not make a gang cheaper": (
+        [native("a", 2), native("b", 2), *on("n1", "a"), *on("n2", "b", ""), *on("n3", *"ab")],
+        "n1",
+    ),
+}
+
+
+@pytest.mark.parametrize(("objects", "node"), BROKEN_GANGS.values(), ids=BROKEN_GANGS)
+def test_a_preemptor_breaks_as_little_of_gangs_as_it_can(objects, node):
+    assert [nominated_node(objects, as_gang) for as_gang in (False, True)] == [node, node]
+
+
+TERMINATING = {
+    "within its grace period": (on("n1", "") + on("n2", ""), {"n2-0": -10}, "n2"),
+    "a minute late": (on("n1", "") + on("n2", ""), {"n2-0": 60}, "n2"),
+    "stuck": (on("n1", "") + on("n2", ""), {"n1-0": 61}, "n2"),
+    "beside a running victim": (on("n1", "") + on("n2", "", ""), {"n2-0": -10}, "n1"),
+}
+
+
+@pytest.mark.parametrize(("objects", "overdue", "node"), TERMINATING.values(), ids=TERMINATING)
+def test_a_terminating_pod_is_the_best_victim_until_it_is_stuck(objects, overdue, node):
+    assert [nominated_node(objects, as_gang, overdue) for as_gang in (False, True)] == [node, node]
+
+
 def test_a_gang_empties_the_nodes_with_the_fewest_victims():
     small = [pod(f"small-{index}", nodeName="n1") for index in range(4)]
     live = SteppedHost(*nodes(3), *small, *running(3)[1:], *preemptor(2), preempt=True)
@@ -405,6 +483,21 @@ def test_a_budget_covers_the_pods_that_the_eviction_api_would_protect(size, labe
     live = SteppedHost(*nodes(2 * size), budget(selector, 0), *low, *preemptor(size), preempt=True)
     assert len(live.settle()) == size
     assert sorted(live.evicted) == [each["metadata"]["name"] for each in (low[size:] if covered else low[:size])]
+
+
+def test_a_gang_spares_the_pod_that_an_empty_selector_covers_if_a_more_important_one_makes_room():
+    covered, other = pod("covered", nodeName="n1"), pod("other", nodeName="n1", priority=1)
+    other["metadata"]["namespace"] = "other"
+    large = pod("large", cpu=2, nodeName="n1", priority=2)
+    live = SteppedHost(*nodes(1), budget({}, 0), covered, other, large, *job("g", 1, cpu=3, priority=9), preempt=True)
+    live.run()
+    assert sorted(live.evicted) == ["large", "other"]
+
+
+def test_a_gang_avoids_the_node_whose_pod_an_empty_selector_covers():
+    (other,) = on("n2", "")
+    other["metadata"]["namespace"] = "other"
+    assert nominated_node([budget({}, 0), *on("n1", ""), other], as_gang=True) == "n2"
 
 
 def test_a_budgets_new_status_does_not_free_the_allowance_of_a_victim_that_still_runs():

@@ -272,6 +272,15 @@ def test_a_pod_that_is_activated_during_its_cycle_backs_off_if_it_fails():
     assert [each.key for each in engine.queue_state().backoff] == ["pod/default/large"]
 
 
+@pytest.mark.parametrize("index", [0, 1])
+def test_activate_retries_one_of_several_equal_pods_although_their_failure_is_known(index):
+    engine, pods = cluster(plugins=(HandleOnly,), idle=True), make_pods(3, "large").requests(gpu=4).obj()
+    engine.apply(pods)
+    engine.run_until("20m")
+    plugin(engine).handle.activate([pods[index]])
+    assert engine.core.peek() == pods[index].entity_key
+
+
 def test_activate_retries_a_gang_whose_retries_are_being_skipped():
     large = make_pod("large").requests(gpu=4).in_group("g").obj()
     engine = cluster(make_pod_group("g").min_count(1).obj(), large, plugins=(HandleOnly,), idle=True)

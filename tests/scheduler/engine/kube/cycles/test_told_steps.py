@@ -45,6 +45,18 @@ def test_a_plain_pod_tells_of_each_candidate_node() -> None:
     ]
 
 
+def test_a_group_that_stays_on_several_nodes_is_told_and_an_unbroken_budget_is_not() -> None:
+    whole = [
+        leaf("w", 1, whole=True),
+        *(evolve(each, node_name=on) for each, on in zip(pods("w", 2), "ab", strict=True)),
+    ]
+    cluster = [node("a", cpu=3), node("b", cpu=1), BUDGET, *whole, pod("web", cpu=2, on="a")]
+    for preemptor in ([pod("p", cpu=2, priority=9)], [leaf("g", 1, priority=9), *pods("g", 1, 2, 9)]):
+        notes = told(Cluster(cluster, preemptor).cycle(), "note")
+        assert "podgroup/default/w (priority 0, 2 pods) stays" in notes
+        assert "given back first" not in str(notes)
+
+
 def test_a_group_tells_who_was_taken_off_who_goes_and_who_stays() -> None:
     whole: list[ClusterObject] = [leaf("w", 1, whole=True), *pods("w", 2, on="b")]
     running = [protected(pod("db", cpu=1, on="a")), pod("web", cpu=1, on="a"), pod("far", cpu=2, on="c")]

@@ -1,0 +1,93 @@
+"""Preemption keeps what it has learnt about each node, and must forget it when the cluster changes."""
+
+import pytest
+from attrs import evolve
+
+from gangsched import Engine, Evict
+from gangsched_framework.api import unschedulable
+from gangsched_framework.testing import make_pod
+from tests.plugins.test_default_preemption import budget, leaf, node, running
+
+SPEC = make_pod("any").requests(cpu=2).obj().spec
+"""Only the preemptors that share this very object share their dry runs."""
+
+
+def victims_of(engine, name, as_gang=False):
+    """Schedule a pod that needs a whole node."""
+    builder = make_pod(name).priority(10)
+    pod = evolve((builder.in_group(name) if as_gang else builder).obj(), spec=SPEC)
+    engine.apply([leaf(name, 1, priority=10), pod] if as_gang else pod)
+    first_cycle, *_ = engine.run()  # a later cycle could make up for a stale answer
+    victims = (each.pod for each in first_cycle.decisions if isinstance(each, Evict))
+    return " ".join(sorted(key.removeprefix("default/") for key in victims))
+
+
+def after_one_preemption(objects, as_gang=False, **options):
+    """The first preemptor has looked at node n, and taken a cheaper one. The next must take n, or evict ``dear``."""
+    engine = Engine(group_scheduling={"victimRanking": True}, on_warning=lambda _: None, **options)
+    engine.apply(node("a"), node("b"), node("n"), node("small", cpu=1))
+    engine.apply(running("cheap", "a", 2, priority=-9), running("dear", "b", 2, priority=5), objects)
+    assert victims_of(engine, "first", as_gang) == "cheap"
+    return engine
+
+
+X, Y = running("x", "n", group="g", app="db"), running("y", "n", group="h")
+FAR = running("far", "small", group="g")
+HIGH, HIGH_AND_WHOLE, WHOLE = leaf("g", priority=20), leaf("g", priority=20, whole=True), leaf("g", whole=True)
+NOMINEE = make_pod("nominee").requests(cpu=1).priority(20).nominated("n").gate("wait").obj()
+
+# Each row: what is there besides x and y, what is then added, what is deleted, and the second preemptor's victims.
+CHANGES = {
+    "nothing": ([], [], [], "x y"),
+    "a group raises its pod's priority": ([], [HIGH], [], "dear"),
+    "a group raises it to the preemptor's": ([], [leaf("g", priority=10)], [], "dear"),
+    "both groups do": ([], [HIGH, leaf("h", priority=20)], [], "dear"),
+    "an important group goes": ([HIGH], [], [HIGH], "x y"),
+    "an important group of mode all goes": ([HIGH_AND_WHOLE], [], [HIGH_AND_WHOLE], "x y"),
+    "a group of mode all joins two pods": ([FAR], [WHOLE], [], "far x y"),
+    "it gains a pod elsewhere": ([WHOLE], [FAR], [], "far x y"),
+    "it gains one beside another such group": ([WHOLE, leaf("h", whole=True)], [FAR], [], "far x y"),
+    "it loses a pod elsewhere": ([WHOLE, FAR], [], [FAR], "x y"),
+    "a victim is replaced": ([], [running("z", "n")], [Y], "x z"),
+    "the node grows": ([], [node("n", cpu=3)], [], "y"),
+    "a budget": ([], [budget("db")], [], "dear"),
+    "a pod gets a budget's label": ([budget("web")], [evolve(Y, labels={"app": "web"})], [], "dear"),
+    "a nomination": ([], [NOMINEE], [], "dear"),
+}
+
+
+@pytest.mark.parametrize(("present", "added", "deleted", "victims"), CHANGES.values(), ids=CHANGES)
+def test_the_next_preemptor_sees_a_change(present, added, deleted, victims):
+    for as_gang in (False, True):
+        engine = after_one_preemption([X, Y, *present], as_gang)
+        for each in deleted:
+            engine.delete(each)
+        engine.apply(added)
+        assert victims_of(engine, "second", as_gang) == victims, f"{as_gang=}"
+
+
+def test_it_sees_more_changes_than_are_followed_node_by_node(monkeypatch):
+    monkeypatch.setattr("gangsched_framework.preemption.row_memo.MAX_STALE", 0)
+    engine = after_one_preemption([X, Y])
+    engine.delete(Y)
+    assert victims_of(engine, "second") == "x"
+
+
+class Shuns:
+    """The pod ``second`` does not run beside the pod ``shunned``."""
+
+    locality = "node"
+
+    def filter(self, state, pod, node):
+        return unschedulable("shunned") if pod.name == "second" and "default/shunned" in node.pods else None
+
+
+class SignsAndShuns(Shuns):
+    def sign_pod(self, pod):
+        return pod.name
+
+
+@pytest.mark.parametrize("plugin", [Shuns, SignsAndShuns])
+def test_a_filter_may_tell_two_preemptors_of_one_spec_apart(plugin):
+    engine = after_one_preemption([X, Y, running("shunned", "n", cpu=0)], plugins=[plugin])
+    assert victims_of(engine, "second") == "shunned x y"
