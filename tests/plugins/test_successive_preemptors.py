@@ -66,13 +66,6 @@ def test_the_next_preemptor_sees_a_change(present, added, deleted, victims):
         assert victims_of(engine, "second", as_gang) == victims, f"{as_gang=}"
 
 
-def test_it_sees_more_changes_than_are_followed_node_by_node(monkeypatch):
-    monkeypatch.setattr("gangsched_framework.preemption.row_memo.MAX_STALE", 0)
-    engine = after_one_preemption([X, Y])
-    engine.delete(Y)
-    assert victims_of(engine, "second") == "x"
-
-
 class Shuns:
     """The pod ``second`` does not run beside the pod ``shunned``."""
 

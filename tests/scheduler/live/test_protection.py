@@ -416,6 +416,17 @@ def test_a_terminating_pod_is_the_best_victim_until_it_is_stuck(objects, overdue
     assert [nominated_node(objects, as_gang, overdue) for as_gang in (False, True)] == [node, node]
 
 
+@pytest.mark.parametrize(("size", "is_blamed"), [(2, True), (3, False)])
+def test_a_protected_pod_is_blamed_only_if_the_gang_would_fit_without_it(size, is_blamed):
+    low = running(2)
+    low[0]["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "hash"}
+    group, members = native("g", size), [pod(f"g-{index}", cpu=4, priority=9, group="g") for index in range(size)]
+    group["spec"]["priority"] = 9
+    live = SteppedHost(*nodes(2), *low, group, *members, preempt=True)
+    assert (live.settle(2), live.evicted) == ({}, [])
+    assert ("it needs a victim that cannot be evicted" in str(live.client.sent("/podgroups/g/status"))) == is_blamed
+
+
 def test_a_gang_empties_the_nodes_with_the_fewest_victims():
     small = [pod(f"small-{index}", nodeName="n1") for index in range(4)]
     live = SteppedHost(*nodes(3), *small, *running(3)[1:], *preemptor(2), preempt=True)

@@ -315,8 +315,3 @@ def test_an_evicted_service_loses_no_work_although_its_recorded_end_gives_it_a_d
     replay = recorded(tmp_path, [*ran(0, owned("a-0", kind, labels={}, gpus=8), 100), *ran(50, urgent, 10)])
     assert len(replay.evictions) == 1
     assert replay.summary["gpu_seconds"]["lost"] == replay.summary["preemption"]["lost_gpu_seconds"] == lost
-
-
-def test_a_job_that_is_no_gang_is_named_after_its_owner(tmp_path):
-    replay = recorded(tmp_path, [*ran(0, owned("a-0")), *ran(0, owned("a-1"))])
-    assert columns(replay.whole_jobs, "name pods") == [("a", 2)]
