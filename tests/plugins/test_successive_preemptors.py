@@ -6,16 +6,16 @@ from attrs import evolve
 from gangsched import Engine, Evict
 from gangsched_framework.api import unschedulable
 from gangsched_framework.testing import make_pod
-from tests.plugins.test_default_preemption import budget, leaf, node, running
+from tests.plugins.test_default_preemption import budget, inner, leaf, node, running
 
 SPEC = make_pod("any").requests(cpu=2).obj().spec
 """Only the preemptors that share this very object share their dry runs."""
 
 
-def victims_of(engine, name, as_gang=False):
-    """Schedule a pod that needs a whole node."""
+def victims_of(engine, name, as_gang=False, spec=SPEC):
+    """Schedule a pod, which by default needs a whole node."""
     builder = make_pod(name).priority(10)
-    pod = evolve((builder.in_group(name) if as_gang else builder).obj(), spec=SPEC)
+    pod = evolve((builder.in_group(name) if as_gang else builder).obj(), spec=spec)
     engine.apply([leaf(name, 1, priority=10), pod] if as_gang else pod)
     first_cycle, *_ = engine.run()  # a later cycle could make up for a stale answer
     victims = (each.pod for each in first_cycle.decisions if isinstance(each, Evict))
@@ -50,6 +50,7 @@ CHANGES = {
     "it loses a pod elsewhere": ([WHOLE, FAR], [], [FAR], "x y"),
     "a victim is replaced": ([], [running("z", "n")], [Y], "x z"),
     "the node grows": ([], [node("n", cpu=3)], [], "y"),
+    "a pod reports a later start": ([node("n", cpu=3)], [evolve(X, status=evolve(X.status, start_time=1))], [], "x"),
     "a budget": ([], [budget("db")], [], "dear"),
     "a pod gets a budget's label": ([budget("web")], [evolve(Y, labels={"app": "web"})], [], "dear"),
     "a nomination": ([], [NOMINEE], [], "dear"),
@@ -64,6 +65,22 @@ def test_the_next_preemptor_sees_a_change(present, added, deleted, victims):
             engine.delete(each)
         engine.apply(added)
         assert victims_of(engine, "second", as_gang) == victims, f"{as_gang=}"
+
+
+def test_the_next_gang_sees_the_new_label_of_a_victims_node():
+    engine = after_one_preemption([X, Y], as_gang=True)
+    engine.apply(node("n", rack="r"))
+    repels = make_pod("any").node_selector("rack", "r").anti_affinity("rack", {"app": "db"}).obj()
+    assert victims_of(engine, "second", as_gang=True, spec=repels.spec) == "x"
+
+
+@pytest.mark.parametrize("accelerators", [True, False])
+def test_the_next_gang_evicts_nobody_once_a_pod_of_a_very_deep_tree_is_in_two_units(accelerators):
+    tree = [inner("c1"), *(inner(f"c{level}", parent=f"c{level - 1}", whole=True) for level in range(2, 6))]
+    tree += [leaf("fifth", parent="c4"), leaf("sixth", parent="c5")]
+    engine = after_one_preemption([X, Y, *tree], as_gang=True, accelerators=accelerators)
+    engine.apply(running(name, "small", cpu=0, group=name) for name in ("fifth", "sixth"))
+    assert victims_of(engine, "second", as_gang=True) == ""
 
 
 class Shuns:

@@ -119,6 +119,15 @@ def test_preemption_evicts_only_the_user_of_a_once_pod_claim(group):
     assert (list(engine.host.evicted), list(engine.bindings)) == (["default/user"], ["default/p"])
 
 
+def test_a_gang_evicts_only_the_writer_of_its_inline_disk():
+    disk = [{"name": "v", "iscsi": {"iqn": "x"}}]
+    member = {"priority": 9, "group": "g", "nodeSelector": {HOST: "n1"}}
+    running = pod("writer", volumes=disk, nodeName="n1"), pod("other", nodeName="n1")
+    engine = cluster(*running, gang("g", 2, priority=9), pod("p", volumes=disk, **member), pod("q", **member))
+    engine.run()
+    assert (list(engine.host.evicted), len(engine.bindings)) == (["default/writer"], 2)
+
+
 def test_preemptors_of_one_spec_each_follow_their_own_volume():
     own = [{"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": pvc("")["spec"]}}}]
     full = [pod(name, cpu=4, nodeName=name) for name in ("n1", "n2", "n3")]

@@ -8,6 +8,7 @@ from attrs import evolve
 
 from gangsched import Engine
 from gangsched.engine.kube.reconcile import TreeError, validate
+from gangsched_framework.api import skip
 from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.objects import LabelSelector, PodDisruptionBudget
 from gangsched_framework.preemption.candidates import Candidate
@@ -194,7 +195,7 @@ def test_validation_says_what_a_comparison_of_every_running_pod_says(seed):
 # --- users' plugins ---------------------------------------------------------------------------------------------------
 
 
-def calls_heard(preemptor, **options):
+def calls_heard(preemptor, *other_plugins, **options):
     """Return a local plugin's calls of AddPod and RemovePod while a gang on three nodes is evicted."""
     heard = []
 
@@ -203,7 +204,7 @@ def calls_heard(preemptor, **options):
         locality = "node"
 
         def pre_filter(self, state, pod, nodes):
-            return None, None
+            return None, (skip() if pod.name == "skips-1" else None)
 
         def filter(self, state, pod, node):
             return None
@@ -214,7 +215,7 @@ def calls_heard(preemptor, **options):
         def remove_pod(self, state, pod, other, node):
             heard.append(("remove", pod.name, other.name))
 
-    engine = Engine(plugins=[Listener()], on_warning=lambda _: None, **options)
+    engine = Engine(plugins=[Listener(), *other_plugins], on_warning=lambda _: None, **options)
     engine.apply(make_node(name).label(HOST, name).capacity(gpu=1, pods=9).obj() for name in "abc")
     engine.apply(make_pod_group("old").min_count(3).disruption("all").obj())
     engine.apply(make_pod(name).requests(gpu=1).in_group("old").node(name).obj() for name in "abc")
@@ -232,6 +233,7 @@ def calls_heard(preemptor, **options):
         pytest.param(make_pod("urgent"), 3 * 3 * 3 + 2, id="pod"),
         # For 2 members, 3 pods come back and go. The bystander comes back beside one of them.
         pytest.param(make_pods(2, "new").in_group("new"), 2 * 3 * 2 + 1, id="gang"),
+        pytest.param(make_pods(2, "skips").in_group("new"), 1 * 3 * 2 + 1, id="it skips one member"),
         pytest.param(make_pods(2, "new").in_group("new").spread(HOST, {"app": "a"}), 2 * 3 * 2 + 2, id="spread"),
     ],
 )
@@ -239,3 +241,29 @@ def test_a_users_plugin_hears_of_every_pod_of_a_victim(preemptor, calls):
     heard = calls_heard(preemptor)
     assert len(heard) == calls
     assert heard == calls_heard(preemptor, accelerators=False)
+
+
+class Skips:
+    def pre_filter(self, state, pod, nodes):
+        return None, skip()
+
+    def add_pod(self, state, pod, other, node):
+        return None
+
+    remove_pod = add_pod
+
+
+def test_a_users_plugin_hears_as_much_beside_one_that_skips_the_pod():
+    assert calls_heard(make_pod("urgent"), Skips) == calls_heard(make_pod("urgent"))
+
+
+class Reserves:
+    def reserve(self, state, pod, node_name):
+        return None
+
+    unreserve = reserve
+
+
+def test_with_a_reserve_plugin_a_victim_is_checked_against_the_members_on_other_nodes_too():
+    heard = calls_heard(make_pods(2, "new").in_group("new"), Reserves)
+    assert [member for _, member, other in heard if other == "bystander"] == ["new-0", "new-1"]

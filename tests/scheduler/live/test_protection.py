@@ -383,6 +383,10 @@ BROKEN_GANGS = {
     "a group of one is no gang": ([native("a", 1), *on("n1", "a"), *on("n2", "")], "n1"),
     "unless it is in a tree": ([*tree(a=1), *on("n1", "a"), *on("n2", "")], "n2"),
     "a lone pod before a surplus member": ([native("a", 2), *on("n1", "a"), *on("n2", ""), *on("n3", *"aa")], "n2"),
+    "a group that spans nodes is no cheaper than a lone pod": (
+        [native("a", 1, "all"), *on("n1", ""), *on("n2", "a"), *on("n3", "a")],
+        "n1",
+    ),
     "a tree that goes whole counts as its largest gang": (
         [*tree("all", a=1, b=3), native("c", 2), *on("n1", "a"), *on("n2", "c"), *on("n3", *"bbbc")],
         "n2",

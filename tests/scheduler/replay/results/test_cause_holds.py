@@ -145,6 +145,12 @@ def test_a_job_blocks_itself_once_its_queue_has_room(causes, plugin):
     assert found == {"queue": 30, "fragmentation": 70}
 
 
+def test_a_group_without_a_queue_is_held_by_that_of_its_first_pod(causes):
+    large, small, own, first, second = misplaced()
+    objects = large, small, queue("q", capability={"cpu": 5}), own, in_queue(first), second
+    assert causes(*objects, policy="volcano", config=conf(second="predicates nodeorder capacity")) == {"queue": END}
+
+
 def test_a_tree_whose_groups_take_each_others_nodes_has_all_that_it_needs(causes):
     tree = [composite("top", 2), *gang(1, 2, parent="top"), *gang(1, 4, name="h", parent="top")]
     assert causes(node("large", "5"), node("small", "2"), *tree) == {"fragmentation": END}
@@ -184,6 +190,14 @@ def test_a_plugin_that_refuses_the_whole_group_is_other(causes):
             return unschedulable("no group may start") if progress.scheduled == 2 else None
 
     assert causes(node("n"), *gang(2, 1, 2), plugins=[NoGroups]) == {"other": END}
+
+
+def test_a_filter_that_refuses_one_member_is_other(causes):
+    class RefusesOne:
+        def filter(self, state, pod, node):
+            return unschedulable("not this one") if pod.name == "g-1" else None
+
+    assert causes(node("n"), *gang(3, 1, 1, 1), plugins=[RefusesOne]) == {"other": END}
 
 
 def test_a_host_port_that_is_taken_is_other_for_each_job(causes):

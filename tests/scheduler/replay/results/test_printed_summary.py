@@ -314,3 +314,10 @@ def test_the_queues_are_in_hours_although_their_excess_is_less_than_one():
 def test_causes_are_advised_if_jobs_wait_beside_idle_nodes_for_a_minute_and_a_tenth(wait, duration, is_advised):
     jobs = [row("a", duration=wait, gpu_model="X"), row("b", duration=duration, gpu_model="X")]
     assert ("--causes" in repr(noted(jobs, nodes=["1x8gpu,model=X", "9x8gpu,model=Y"], policy="fifo"))) == is_advised
+
+
+@pytest.mark.parametrize(("gpus", "is_advised"), [(8, True), (72, False)])
+def test_causes_are_not_advised_if_the_cluster_is_busy_on_average(gpus, is_advised):
+    jobs = [row("a", duration=600, gpu_model="X"), row("b", gpu_model="X")]
+    jobs.append(row("later", submit=600, duration=2000, gpus=gpus, gpu_model="Y"))
+    assert ("--causes" in repr(noted(jobs, nodes=["1x8gpu,model=X", "9x8gpu,model=Y"], policy="fifo"))) == is_advised

@@ -112,6 +112,23 @@ def test_a_tree_is_one_job(events, expected):
     assert compare(runs="run").runs[0].whole_rows == run.whole_jobs
 
 
+def test_with_speeds_a_trees_duration_is_the_longest_run_time_of_its_children():
+    fast = node("fast", **{"nvidia.com/gpu": "2"})
+    fast["metadata"]["labels"] = {"nvidia.com/gpu.product": "H100"}
+    timed = tree(2, child("a", duration="40s"), child("b", duration="70s"), duration="")
+    for each in timed:
+        if each["kind"] == "Pod":
+            each["spec"]["containers"][0]["resources"]["limits"] = {"nvidia.com/gpu": "1"}
+    run = played(*added(0, [fast, *timed]), speed={"H100": 2})
+    assert cells(run.whole_jobs, "duration ended") == [(35, 35)]
+
+
+def test_a_gang_has_finished_although_a_spare_pod_never_ran_and_is_deleted_at_its_end():
+    gang = [*child("g", parent="", duration="40s"), pod("spare", "9", "g", "40s")]
+    run = played(*added(0, gang), delete(40, "Pod", "spare"))
+    assert cells(run.jobs, "finished") == cells(run.whole_jobs, "ended") == [(40,)]
+
+
 def test_a_tree_fails_only_if_it_loses_a_child_that_it_needs():
     ends = [played(*added(0, each), add(10, URGENT), evicted="lost").whole_jobs[0] for each in (BOTH, EITHER)]
     assert cells(ends, "outcome reason ended below_full_size") == [

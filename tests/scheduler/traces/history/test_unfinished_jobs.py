@@ -11,7 +11,7 @@ from gangsched import GangschedError, compare, replay_trace
 from gangsched.manifests.dumps.snapshots import snapshot_item
 from gangsched.traces.history.estimates import Work, estimate
 from tests import kueue_manifests as kueue
-from tests.scheduler.traces.histories import FORMS, Job, its_job, its_pods, metadata, written
+from tests.scheduler.traces.histories import FORMS, QUEUE, Job, its_job, its_pods, metadata, written
 from tests.scheduler.traces.lists.test_workload_list import (
     as_list,
     at,
@@ -436,6 +436,26 @@ def test_a_job_of_several_pods_waits_until_its_last_pod_starts(tmp_path, form):
     run = replay_trace(written(jobs, form, tmp_path), "2x8gpu", retry="on-release", causes=True, quiet=True)
     assert rows(run, "wait") == [("a", 0, 0), ("a", 10, 60)]
     assert run.summary["causes"]["capacity"]["job_seconds"] == 60
+
+
+def test_a_job_that_is_submitted_again_keeps_its_name_and_gets_a_new_key(replayed):
+    pods = []
+    for start in (0, 100):
+        for pod in its_pods(Job("train", "a", came=start, pods=2, runs=[]), start, start + 50):
+            pod["metadata"]["labels"] = {QUEUE: "a"}
+            pod["metadata"]["ownerReferences"][0]["uid"] = f"uid-{start}"
+            pods.append(pod)
+    names = {job["job"]: job["name"] for job in replayed(pods).jobs}
+    assert names == {"job/default/train": "train", "job/default/train#2": "train"}
+
+
+def test_the_restart_of_one_of_a_jobs_two_pods_counts_by_half_and_is_part_of_the_delay(tmp_path):
+    low = Job("low", "a", came=0, pods=2, runs=[(0, 100)])
+    urgent = Job("urgent", "a", came=10, pods=2, runs=[(10, 40)], priority=9)
+    trace = written([low, urgent], "dump without jobs", tmp_path)
+    run = replay_trace(trace, "3x8gpu", retry="on-release", restart_cost=20, quiet=True)
+    assert [job["delay_redone"] for job in run.whole_jobs] == [10, 0]
+    assert run.summary["delay_seconds"]["mean"] == run.summary["queued_seconds"]["mean"] + 5
 
 
 @pytest.mark.quick(only=["workloads"])
