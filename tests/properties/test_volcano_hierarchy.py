@@ -12,7 +12,7 @@ from gangsched import replay_trace
 from gangsched.engine.accel.sessions.hierarchical_turns import HierarchicalTurns
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_plugins.volcano import drf
-from tests.budget import first, in_ci
+from tests.budget import first, steps
 from tests.properties.test_volcano_preempt import Ranked
 
 QUEUES = "abcdef"
@@ -66,8 +66,8 @@ def count_answers(monkeypatch, cls, name, seen):
 
 @pytest.mark.parametrize(
     "seeds",
-    [(0, 1, 3), in_ci(range(6)), pytest.param(range(6, 80), marks=pytest.mark.slow)],
-    ids=["quick", "few", "many"],
+    [steps((0, 1, 3), range(6)), pytest.param(range(6, 80), marks=pytest.mark.slow)],
+    ids=["quick", "many"],
 )
 def test_the_kept_tree_and_skipped_turns_change_no_decision(seeds, tmp_path, monkeypatch):
     seen = Counter()

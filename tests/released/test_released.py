@@ -87,6 +87,7 @@ def test_a_program_of_a_release_runs(case, monkeypatch):
 @pytest.mark.slow
 @pytest.mark.parametrize("case", [BENCH], ids=["0.1.0-early"], indirect=True)
 def test_the_flags_of_conform_and_bench_work(case, monkeypatch, no_full_collections):
+    monkeypatch.setattr("gangsched.cli.bench.ORACLE_WORK", 400)  # the case compares no figure, only the keys
     run_program(case, monkeypatch)
 
 
