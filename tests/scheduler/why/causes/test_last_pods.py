@@ -32,7 +32,7 @@ def change_to_minimum_of_one(engine):
 @pytest.mark.parametrize("gang", [{}, {"minCount": 3}])
 def test_a_minimum_of_one_starts_the_last_pod_of_a_job(by_duration, gang):
     timed = template(1, meta={"annotations": {DURATION: "1h"}})
-    written = job("j", 3, timed, completions=4, scheduling={"schedulingPolicy": {"gang": gang}})
+    written = job("j", 3, timed, completions=7 if by_duration else 4, scheduling={"schedulingPolicy": {"gang": gang}})
     engine = after_first_pods(written, by_duration=by_duration)
     edited, _ = with_change([written], None, change_to_minimum_of_one(engine))
     engine.apply(edited)
