@@ -95,7 +95,7 @@ def test_the_core_loads_without_the_host_the_readers_and_the_plugins():
     names = "Bind, CycleReport, GangschedError, Scheduler, Settings"
     program = f"import sys; from gangsched import {names}; print(*sys.modules)"
     modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
-    assert {name.split(".")[1] for name in modules if name.startswith("gangsched.")} == {"_version", "engine"}
+    assert {name.split(".")[1] for name in modules if name.startswith("gangsched.")} == {"engine"}
     assert not {"gangsched_plugins", "yaml", "click"} & set(modules)
 
 

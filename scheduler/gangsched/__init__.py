@@ -6,9 +6,8 @@ Start with ``Engine`` to schedule objects, or with ``replay_trace``, ``compare``
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from gangsched._version import __version__ as __version__
-
 if TYPE_CHECKING:
+    from gangsched._version import __version__ as __version__
     from gangsched.api import Engine
     from gangsched.config import FeatureGates, SchedulerConfig, default_config, load_config
     from gangsched.engine.model.decisions import (
@@ -81,6 +80,7 @@ __all__ = [
 ]
 
 _NAMES_BY_MODULE = {
+    "gangsched._version": ("__version__",),
     "gangsched.api": ("Engine",),
     "gangsched.config": ("FeatureGates", "SchedulerConfig", "default_config", "load_config"),
     "gangsched.engine.model.decisions": (
@@ -114,7 +114,7 @@ _NAMES_BY_MODULE = {
         "PluginError",
     ),
 }
-"""The names in ``__all__``, by the module that provides them. Using a name imports only its own module."""
+"""The version and the names in ``__all__``, by their module. Using a name imports only its own module."""
 
 
 def _imported(name: str) -> Any:
@@ -130,4 +130,4 @@ if not TYPE_CHECKING:  # hidden from type checkers, which would otherwise accept
 
 
 def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})
+    return sorted({*globals(), *__all__, "__version__"})

@@ -13,7 +13,7 @@ from gangsched.engine.inspection import Inspector
 from gangsched.replay.playing.excess import of_gpus
 from gangsched.replay.results.records import JobRecord, Records
 from gangsched_framework.objects import Queue
-from gangsched_plugins.fairshare.share_limit import has_share_limit
+from gangsched_plugins.common.share_limit import has_share_limit
 from gangsched_plugins.names import CAPACITY, PROPORTION
 
 if TYPE_CHECKING:

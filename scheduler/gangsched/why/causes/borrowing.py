@@ -11,7 +11,7 @@ from gangsched.why.state.queues import limit_from_guarantees, own_limit
 from gangsched_framework.accounting.vectors import plus
 from gangsched_framework.fair_order import FairOrder, TenantLimitPlugin
 from gangsched_framework.objects import Pod
-from gangsched_plugins.fairshare.share_limit import has_share_limit
+from gangsched_plugins.common.share_limit import has_share_limit
 from gangsched_plugins.names import PROPORTION
 
 
