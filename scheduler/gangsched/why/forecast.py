@@ -38,10 +38,11 @@ def never_ends(cluster: Cluster, pod: Pod) -> bool:
         return cluster.is_stuck_terminating(pod)
     if cluster.failed_workload_of(pod):  # its controller has left it behind
         return True
+    if (record := cluster.engine.api_server.job_records.of_pod(pod)) is not None and record.is_stalled:
+        # A time limit does not count, because it is only an estimate, and stops no pod.
+        return duration_of(pod) == FOREVER and pod.spec.active_deadline is None
     if estimate_of(pod) != FOREVER:
         return False
-    if (record := cluster.engine.api_server.job_records.of_pod(pod)) is not None and record.is_stalled:
-        return True
     kind = pod.workload[0].rpartition("/")[2] if pod.workload else ""
     kinds = cluster.kinds
     # A job's controller deletes even pods with restartPolicy Always, such as Ray's head, when the work is done.

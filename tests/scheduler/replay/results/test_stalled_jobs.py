@@ -1,8 +1,10 @@
 """A replay and ``why`` name the job that a trace leaves below its minimum."""
 
 import pytest
+from attrs import evolve
 
 from gangsched import engine_at
+from gangsched_framework.durations import TIME_LIMIT
 from gangsched_framework.testing import make_composite_pod_group, make_pod_group, make_pods
 from tests.scheduler.replay.noted import DURATION, noted
 
@@ -64,3 +66,19 @@ def test_nobody_is_told_to_wait_for_a_stalled_job(events):
     large = {"t": 70, "add": make_pods(1, "large").requests(gpu=8).obj()}
     answer = engine_at(trace(*events, large), "2m", nodes="1x8gpu").why("large-0")
     assert ("wait-for-jobs" in [each.kind for each in answer.remedies]) == (not events)
+
+
+@pytest.mark.parametrize(
+    ("annotation", "deadline", "does_end"),
+    [(TIME_LIMIT, None, False), (TIME_LIMIT, 7200, True), (DURATION, None, True)],
+)
+def test_a_stalled_job_is_worth_a_wait_only_if_its_pods_end_by_themselves(annotation, deadline, does_end):
+    group = make_pod_group("a").min_count(2).annotation(DURATION, "1h").obj()
+    pods = make_pods(2, "a").in_group("a").requests(gpu=1).annotation(annotation, "2h").obj()
+    pods = [evolve(pod, spec=evolve(pod.spec, active_deadline=deadline)) for pod in pods]
+    large = make_pods(1, "large").requests(gpu=8).obj()
+    events = [{"t": 0, "add": [group, pods]}, {"t": 60, "delete": "pod/a-0"}, {"t": 70, "add": large}]
+    engine = engine_at([{"gangsched_trace": 1}, *events], "2m", nodes="1x8gpu")
+    assert ("wait-for-jobs" in [each.kind for each in engine.why("large-0").remedies]) == does_end
+    engine.run_until("3h")
+    assert ("default/large-0" in engine.bindings) == does_end
