@@ -76,7 +76,7 @@ def _barred_by_capability(
                 barred.append(job)
     if barred:
         effect = "its other requests count towards what that queue deserves, so the others may deserve less"
-        yield _warning(barred, f"needs a resource of which that queue has a capability of 0, but {effect}")
+        yield _warning(barred, f"is barred by its queue's capability of 0, but {effect}")
 
 
 def _least_gpus(job: JobRecord, lacking: Shape | None) -> float:
