@@ -8,6 +8,7 @@ import json
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from time import process_time
 from typing import Any
 
@@ -121,11 +122,16 @@ def trees_waiting_for_racks(scale: float) -> Measured:
 
 
 def example_trace(scale: float) -> Measured:
-    """A replay of the README's trace under ``kube``. A smaller scale takes its first part."""
+    """A replay of the README's trace under ``kube``. A smaller scale takes its first part.
+
+    It writes a run folder, because its trees would otherwise wait for space, and few failures would repeat.
+    """
     with gzip.open(_EXAMPLE_TRACE, "rt", encoding="utf-8") as lines:
         header, *events = map(json.loads, lines)
     trace = [header, *(event for event in events if event["t"] <= events[-1]["t"] * scale)]
-    return _timed(lambda: replay_trace(trace, policy="kube", quiet=True).summary["decisions_hash"])
+    with TemporaryDirectory() as folder:
+        out = Path(folder, "run")
+        return _timed(lambda: replay_trace(trace, policy="kube", out=out, quiet=True).summary["decisions_hash"])
 
 
 def spread_gang_preempts(scale: float) -> Measured:
