@@ -40,7 +40,7 @@ def never_ends(cluster: Cluster, pod: Pod) -> bool:
         return True
     if (record := cluster.engine.api_server.job_records.of_pod(pod)) is not None and record.is_stalled:
         # A time limit does not count, because it is only an estimate, and stops no pod.
-        return duration_of(pod) == FOREVER and pod.spec.active_deadline is None
+        return duration_of(pod) == FOREVER and not cluster.engine.api_server.deadlines.covers(pod)
     if estimate_of(pod) != FOREVER:
         return False
     kind = pod.workload[0].rpartition("/")[2] if pod.workload else ""

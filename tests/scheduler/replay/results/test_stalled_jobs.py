@@ -82,3 +82,18 @@ def test_a_stalled_job_is_worth_a_wait_only_if_its_pods_end_by_themselves(annota
     assert ("wait-for-jobs" in [each.kind for each in engine.why("large-0").remedies]) == does_end
     engine.run_until("3h")
     assert ("default/large-0" in engine.bindings) == does_end
+
+
+@pytest.mark.parametrize("deadline", [{}, {"activeDeadlineSeconds": 7200}])
+def test_a_stalled_tree_is_worth_a_wait_if_its_last_job_has_a_deadline(deadline):
+    container = {"name": "c", "image": "x", "resources": {"limits": {"nvidia.com/gpu": 1}}}
+    pod = {"restartPolicy": "Never", "schedulingGroup": {"podGroupName": "b"}, "containers": [container]}
+    spec = {"template": {"spec": pod}, **deadline}
+    job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "j"}, "spec": spec}
+    tree = [ROOT.obj(), child("a"), make_pod_group("b").parent("tree").min_count(1).obj(), job]
+    large = make_pods(1, "large").requests(gpu=8).obj()
+    events = [{"t": 0, "add": tree}, LOST_CHILD, {"t": 70, "add": large}]
+    engine = engine_at([{"gangsched_trace": 1}, *events], "2m", nodes="1x8gpu").fork()
+    assert ("wait-for-jobs" in [each.kind for each in engine.why("large-0").remedies]) == bool(deadline)
+    engine.run_until("3h")
+    assert ("default/large-0" in engine.bindings) == bool(deadline)
