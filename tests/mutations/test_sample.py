@@ -67,3 +67,18 @@ def test_each_mutant_gets_its_verdict_and_the_checkout_stays_as_it_is(tmp_path, 
         "1 killed, 1 survived, 1 not reached",
     ]
     assert (root / "gangs.py").read_text() == GANGS
+
+
+@pytest.mark.slow
+def test_an_endless_loop_is_ended_without_a_timer_that_coarsens_the_cpu_clock(tmp_path, capfd):
+    root = tmp_path.resolve()
+    (root / "pods.py").write_text("def drain(pods):\n    while pods:\n        pods.pop()\n")
+    (root / "test_pods.py").write_text(
+        "from signal import ITIMER_PROF, ITIMER_VIRTUAL, getitimer\n"
+        "from pods import drain\n"
+        "def test_drain():\n"
+        "    drain(['a'])\n"
+        "    assert getitimer(ITIMER_VIRTUAL) == getitimer(ITIMER_PROF) == (0, 0)\n"
+    )
+    assert main([str(root / "pods.py"), "--tests", "test_pods.py"], root=root) == 0
+    assert capfd.readouterr().out.splitlines()[-1] == "1 killed"

@@ -7,8 +7,8 @@ import gc
 import json
 import math
 import os
-import signal
 import sys
+import threading
 import time
 from collections import Counter
 from pathlib import Path
@@ -28,6 +28,23 @@ class Passed:
 
     cost: float
     reached: frozenset[int]
+
+
+class Watchdog:
+    """Ends this process once its CPU clock has passed ``deadline``.
+
+    A timer would be simpler. But under ``ITIMER_VIRTUAL``, Linux's CPU clock advances in steps of up to 4 ms, which
+    fails the tests of the benchmarks, and ``ITIMER_REAL`` belongs to pytest-timeout.
+    """
+
+    def __init__(self):
+        self.deadline = math.inf
+        threading.Thread(target=self._watch, daemon=True).start()
+
+    def _watch(self, cpu_clock=time.process_time, sleep=time.sleep):  # bound here, because tests replace both
+        while cpu_clock() < self.deadline:
+            sleep(0.25)
+        os._exit(1)
 
 
 class Trial:
@@ -121,11 +138,12 @@ class Trial:
     def _run_in_fork(self, tests, mutant, seconds, pipe):
         """Write a line for each test that passes, and ``null`` at the end unless one fails or hangs."""
         self._switches.on = mutant
+        watchdog = Watchdog()
         for test, following in zip(tests, [*tests[1:], None], strict=True):
             self._switches.reached.clear()
             time_limit = 2 + 5 * self._surveyed[test].cost if test in self._surveyed else SURVEY_SECONDS
-            signal.setitimer(signal.ITIMER_VIRTUAL, time_limit)  # the signal ends the fork
             start = time.process_time()
+            watchdog.deadline = start + time_limit
             test.ihook.pytest_runtest_protocol(item=test, nextitem=following)
             if self._has_failed:
                 return
