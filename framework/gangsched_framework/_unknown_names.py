@@ -1,0 +1,69 @@
+"""Adds a note to Python's error for an unknown attribute or keyword, which lists what exists.
+
+A first guess is seldom a misspelling, so the notes do not look for a similar name. An error keeps its type and text.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+from functools import wraps
+from inspect import signature
+from typing import Any, TypeVar, cast
+
+_Class = TypeVar("_Class", bound=type)
+_Method = TypeVar("_Method", bound=Callable[..., Any])
+
+
+def public_members(cls: type, *, without: Container[str] = ()) -> str:
+    """Return the names of the class's public members, separated by commas."""
+    return ", ".join(name for name in dir(cls) if not name.startswith("_") and name not in without)
+
+
+def lists_members(note: str = "It has {}.", *, without: Container[str] = ()) -> Callable[[_Class], _Class]:
+    """Class decorator: add ``note`` to the error for an unknown attribute. ``{}`` stands for the public members.
+
+    It slows each read of an attribute, so keep it off the classes of a cycle. It is no base class, because a type
+    checker that sees ``__getattr__`` accepts every name.
+    """
+
+    def decorate(cls: Any) -> Any:
+        def __getattr__(self: object, name: str) -> object:
+            __tracebackhide__ = True  # pytest then shows the user's own line
+            if getattr_of_mixin := getattr(super(cls, self), "__getattr__", None):
+                return getattr_of_mixin(name)
+            try:
+                # Python has dropped the first error, which may have come from inside a property. So look again.
+                return type(self).__getattribute__(self, name)
+            except AttributeError as problem:
+                if not name.startswith("_") and not hasattr(type(self), name):
+                    problem.add_note(note.format(public_members(type(self), without=without)))
+                raise
+
+        cls.__getattr__ = __getattr__
+        return cls
+
+    return decorate
+
+
+def lists_keywords(note: str) -> Callable[[_Method], _Method]:
+    """Method decorator: add ``note`` to the error for arguments that do not fit. ``{}`` stands for the keywords.
+
+    It adds a frame, so raise the ``stacklevel`` of the method's warnings by one.
+    """
+
+    def decorate(method: _Method) -> _Method:
+        @wraps(method)
+        def call(*args: Any, **keywords: Any) -> Any:
+            __tracebackhide__ = True
+            try:
+                return method(*args, **keywords)
+            except TypeError as problem:
+                has_begun = problem.__traceback__ is not None and problem.__traceback__.tb_next is not None
+                if not has_begun:
+                    _self, *names = signature(method).parameters
+                    problem.add_note(note.format(", ".join(names)))
+                raise
+
+        return cast("_Method", call)
+
+    return decorate
