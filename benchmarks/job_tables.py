@@ -13,8 +13,9 @@ from typing import Any
 
 from gangsched_framework.api import GPU
 from gangsched_framework.cycle_state import CycleState
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import Pod, Queue
 from gangsched_framework.state.node_info import NodeInfo
+from gangsched_framework.testing import make_queue
 
 EXAMPLES = Path(__file__).resolve().parents[1] / "examples"
 PRIORITIES = (0, 0, 0, 100, 100, 1000)
@@ -127,4 +128,15 @@ def departments(jobs: Sequence[Job]) -> list[dict[str, Any]]:
         }
         metadata = {"name": name, "annotations": annotations}
         queues.append({"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue", "metadata": metadata})
+    return queues
+
+
+def quota_tree(*, guaranteed: bool) -> list[Queue]:
+    """The queues q0 to q99 in ten departments, for Capacity. With ``guaranteed``, half of each quota is a guarantee."""
+    levels = [(f"department-{number}", "root", 20) for number in range(10)]
+    levels += [(f"q{number}", f"department-{number // 10}", 2) for number in range(100)]
+    queues = []
+    for name, parent, gpus in levels:
+        queue = make_queue(name).parent(parent).deserved(gpu=gpus)
+        queues.append((queue.guarantee(gpu=gpus // 2) if guaranteed else queue).obj())
     return queues

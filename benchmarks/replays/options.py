@@ -72,6 +72,11 @@ def features() -> Iterator[Case]:
     flat = dict(trace=jobs, config=job_tables.FLAT_DRF, queues=job_tables.departments(jobs))
     yield Case("hierarchy", flat, dict(config=job_tables.HIERARCHICAL_DRF), 3)
 
+    # These guarantees are too small to be taken, so the replay checks them at every instant.
+    teams = dict(trace=backlog(1000, (1, 2, 4), 100, queues=100), queues=job_tables.quota_tree(guaranteed=False))
+    capacity = dict(policy="drf", plugins=["Capacity"], plugin_args={"Capacity.hierarchical": True})
+    yield Case("guarantees", teams | capacity, dict(queues=job_tables.quota_tree(guaranteed=True)), 1.2)
+
 
 def causes() -> Iterator[Case]:
     """The goal is 1.7 on the job-level path, and 1.15 on the engine."""
