@@ -15,6 +15,8 @@ WARNING = (
 PODS = make_pods(2).requests(gpu=1)
 IN_A, IN_B = (PODS.in_group(name).obj() for name in "ab")
 OF_X, OF_Y = (PODS.in_queue(name).obj() for name in "xy")
+NAMED = make_pods(2, "train").requests(gpu=1)
+MIRRORED = [evolve(pod, uid=f"4f2a-{pod.name}") for pod in IN_A]
 SUCCEEDED = [pod.with_status(PodStatus(phase="Succeeded")) for pod in IN_A]
 
 
@@ -29,7 +31,7 @@ def after(*requests):
 
 
 @pytest.mark.parametrize(
-    "requests", [[OF_X + OF_Y], [IN_A + IN_B], [[IN_A, node("m"), IN_B]], [IN_A, IN_B], [IN_A, OF_X]]
+    "requests", [[OF_X + OF_Y], [IN_A + IN_B], [[IN_A, node("m"), IN_B]], [IN_A, IN_B], [IN_A, OF_X], [OF_X, OF_Y]]
 )
 def test_pods_that_take_the_names_of_another_job_get_one_warning(requests):
     assert after(*requests) == (2, [WARNING])
@@ -39,12 +41,31 @@ def test_the_advised_prefix_gives_both_jobs_their_pods():
     assert after(OF_X + make_pods(2, "train").requests(gpu=1).in_queue("y").obj()) == (4, [])
 
 
+def test_a_rebuilt_running_pod_gets_one_warning():
+    _, (warning,) = after(IN_A, IN_A)
+    assert warning.startswith("Pod/default/pod-0: it replaces a running pod of the same name")
+
+
+def test_the_advised_copy_keeps_its_node_and_the_advised_deletion_restarts_in_silence():
+    engine = Engine(policy="drf")
+    engine.apply(node("n"), [make_queue(name).obj() for name in "xy"], OF_X)
+    engine.run()
+    engine.apply([evolve(pod, annotations=OF_Y[0].annotations) for pod in engine.cluster.pods.values()])
+    assert (len(engine.bindings), engine.warnings) == (2, [])
+    engine.delete(OF_X)
+    engine.apply(OF_X)
+    assert (len(engine.bindings), engine.warnings) == (0, [])
+
+
 DELIBERATE = {
     "an override": [IN_A + IN_A],
     "an override that names the queue": [IN_A + PODS.in_group("a").in_queue("x").obj()],
-    "a later override": [IN_A, IN_A],
+    "a later override on the same node": [IN_A, PODS.in_group("a").node("n").obj()],
     "a corrected group": [PODS.in_group("missing").obj(), IN_A],
-    "a later move to another queue": [OF_X, OF_Y],
+    "a later move to another queue": [NAMED.in_queue("x").gate("hold").obj(), NAMED.in_queue("y").obj()],
+    "a corrected queue": [PODS.in_queue("missing").obj(), OF_Y],
+    "a restart after an end in the same call": [IN_A, SUCCEEDED + IN_A],
+    "a cluster's pods that are still pending there": [MIRRORED, MIRRORED],
     "a finished pod's name": [IN_A, SUCCEEDED, IN_B],
     "a name that the same call frees": [IN_A, SUCCEEDED + IN_B],
     "a new uid": [IN_A, [evolve(pod, uid=f"{pod.uid}+") for pod in IN_B]],
