@@ -73,6 +73,7 @@ def test_a_manifest_keeps_the_identity_and_conditions_of_a_group():
 
 GATES = [{"name": "example.com/wait"}]
 AGAIN = "delete the object and add it again"
+ALL_AGAIN = f"{AGAIN}, with all pods and groups below it"
 
 
 @pytest.mark.parametrize(
@@ -92,12 +93,12 @@ AGAIN = "delete the object and add it again"
         (
             gang(priority=1),
             gang(priority=2),
-            f"PodGroup/g: spec.priority: the field cannot change from number 1 to number 2; {AGAIN}",
+            f"PodGroup/g: spec.priority: the field cannot change from number 1 to number 2; {ALL_AGAIN}",
         ),
         (
             gang(),
             gang(schedulingPolicy={"basic": {}}),
-            f'PodGroup/g: spec.schedulingPolicy: the field cannot change from text "gang" to text "basic"; {AGAIN}',
+            f'PodGroup/g: spec.schedulingPolicy: the field cannot change from text "gang" to text "basic"; {ALL_AGAIN}',
         ),
     ],
 )
