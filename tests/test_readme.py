@@ -25,23 +25,25 @@ def test_the_first_screen_has_both_commands_and_the_output():
     assert screen.index(run) < screen.index(blocks("README.md", "")[0]) < screen.index(test)
 
 
-def test_the_rollback(monkeypatch):
-    monkeypatch.chdir(ROOT)
-    (step,) = follow("README.md#see-a-rollback")
-    assert_shown(*step)
+def test_the_readme_is_short_and_opens_with_the_engine():
+    text = text_of("README.md")
+    assert len(text.split()) <= 1200
+    assert text.index("\n## ") == text.index("\n## Embed it")
 
 
-def test_the_short_event_trace_replays(tmp_path, monkeypatch):
+def test_the_short_event_trace_replays_and_stops_outside_a_checkout(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    ((_, _, result),) = follow("README.md#replay-your-own-trace")
+    ((command, shown, result),) = follow("README.md#replay-your-own-trace")
     assert (result.exit_code, result.stderr) == (0, "")
-    assert result.stdout.split()[:7] == ["SUBMITTED", "PLACED", "FINISHED", "pods", "1", "1", "0"]
+    assert_shown(command, shown, result)
+    assert_pasted("README.md#replay-your-own-trace")
 
 
-@pytest.mark.slow
-def test_the_stopped_replay(monkeypatch):
-    monkeypatch.chdir(ROOT)
-    assert_pasted("README.md#stop-a-replay-and-ask")
+def test_a_lower_minimum_starts_two_gangs_of_the_embedding_example():
+    (example,), names = blocks("README.md#embed-it", "python"), {}
+    exec(example.replace("min_group_count(3)", "min_group_count(2)"), names)
+    assert list(names["engine"].bindings) == ["default/a-0", "default/a-1", "default/b-0", "default/b-1"]
+    assert names["engine"].why("serve").remedies
 
 
 def test_the_embedding_example_prints_what_the_readme_says():
