@@ -2,8 +2,7 @@
 
 from datetime import timedelta
 
-from gangsched import Engine
-from gangsched_framework.testing import make_node, make_pod_group, make_pods
+from gangsched import Engine, make_node, make_pod_group, make_pods
 
 GPU = "nvidia.com/gpu"
 JOBS = {"a": (0, 1, 4, 30), "b": (1, 1, 4, 30), "c": (2, 1, 8, 10), "d": (3, 2, 8, 5)}  # arrival, pods, GPUs, minutes

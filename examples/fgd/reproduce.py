@@ -24,9 +24,8 @@ from functools import cache
 from attrs import evolve
 from gpu_policies import FGD, BestFit, Random, shape_of
 
-from gangsched import Engine
+from gangsched import Engine, make_node, make_pod
 from gangsched_framework.gpus import GPU, GPU_MILLI, WHOLE_GPU
-from gangsched_framework.testing import make_node, make_pod
 
 PUBLISHED = {Random: 87.47, BestFit: 93.08, FGD: 95.39}
 DEMAND = 1.3
