@@ -52,6 +52,13 @@ def test_a_lone_pod_and_a_users_uid_stay_as_they_are(changes):
     assert ran(GROUP, pod).cluster.pods[pod.key].uid == pod.uid
 
 
+@pytest.mark.parametrize("field", ["tolerations", "topology_spread_constraints", "claims", "resource_claims"])
+def test_a_spec_may_have_a_list(field):
+    pod = make_pod("p").tolerates("repair").spread("zone").obj()
+    spec = evolve(pod.spec, **{field: list(getattr(pod.spec, field))})
+    assert ran(evolve(NODE, taints=[Taint("repair")], labels={"zone": "a"}), evolve(pod, spec=spec)).bindings
+
+
 def test_a_list_of_taints_takes_effect():
     engine = ran(evolve(NODE, taints=[Taint("repair")]), make_pod("a").obj(), make_pod("b").tolerates("repair").obj())
     assert list(engine.bindings) == ["default/b"]
