@@ -10,6 +10,7 @@ from attrs import frozen
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.matching.labels import invalid, joined, label_key_errors
 from gangsched_framework.resources import CPU, MEMORY
+from gangsched_plugins.common.ignored_resources import is_ignored
 from gangsched_plugins.common.score_shape import requested_to_capacity_ratio
 from gangsched_plugins.node_resources_fit.strategies import (
     Strategy,
@@ -33,9 +34,7 @@ class FitArguments:
 
     def ignores(self, resource: str) -> bool:
         """Whether Filter leaves a scalar out; only extended resources can be ignored."""
-        if "/" not in resource or "kubernetes.io/" in resource:
-            return False
-        return resource in self.ignored or resource.split("/", 1)[0] in self.ignored_groups
+        return is_ignored(resource, self.ignored, self.ignored_groups)
 
 
 def read_arguments(args: Mapping[str, Any]) -> FitArguments:
