@@ -8,6 +8,7 @@ from gangsched_framework.cycle_state import CycleState
 from gangsched_framework.declarations import JudgesPodAlone
 from gangsched_framework.handle import PluginRunner
 from gangsched_framework.objects import Pod
+from gangsched_framework.runtime.shortcuts import judge_has
 from gangsched_framework.state.node_info import NodeInfo
 
 
@@ -38,7 +39,7 @@ class Limits:
         Some preemption plugins, such as CapacityScheduling, enforce limits of their own. While a different plugin
         preempts, this method skips those limits.
         """
-        return not self._own or all(judge.clears(pod) for judge in self._own)
+        return not self._own or all(judge_has(judge, "clears") and judge.clears(pod) for judge in self._own)
 
     def refuse(self, state: CycleState, pod: Pod, node: NodeInfo) -> bool:
         """Return whether a preemptor would exceed a limit such as its namespace's quota, given the pods that run now.

@@ -24,13 +24,19 @@ def as_in_kai(forest: Forest, rule: Rule) -> Rule:
     return victims
 
 
+def rights_in_kai(forest: Forest, preemptor: Pod) -> tuple[str | None, bool]:
+    """Return all that ``protection`` reads of a preemptor: its queue, and whether it has a PriorityClass."""
+    return _queue_of(forest, preemptor), bool(preemptor.priority_class_name)
+
+
 def protection(forest: Forest, preemptor: Pod, victim: Pod, priority: int) -> str:
     """Return a clause on why the stand-in spares a victim of this lower ``priority``, or '' if it may evict it."""
     if priority >= NOT_PREEMPTIBLE:
         return f"KAI evicts no pod of priority {NOT_PREEMPTIBLE} or more"
-    if _queue_of(forest, victim) not in (None, _queue_of(forest, preemptor)):
+    own_queue, has_priority_class = rights_in_kai(forest, preemptor)
+    if _queue_of(forest, victim) not in (None, own_queue):
         return "KAI preempts only within the job's own queue"
-    if victim.scheduler_name != STAND_IN and not preemptor.priority_class_name:
+    if victim.scheduler_name != STAND_IN and not has_priority_class:
         return "KAI's default priority does not count against the pods of other workloads"
     return ""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from gangsched_framework.columns import Columns
 from gangsched_framework.preemption.base import may_read_clock
 from gangsched_framework.runtime.capabilities import NodePlugin, has_methods
 
@@ -14,6 +15,13 @@ def depends_on_time(plugin: object) -> bool:
     A plugin says so with ``refusal_expires``. A user's rule of preemption is assumed to read the clock even without it.
     """
     return has_methods(plugin, "refusal_expires") or may_read_clock(plugin)
+
+
+def may_keep_columns(plugin: object, columns: Columns) -> bool:
+    """Return whether the engine may cache the columns. If refusals expire, only a guard or a key could tell it when."""
+    if columns.guard is not None or not has_methods(plugin, "refusal_expires"):
+        return True
+    return has_methods(plugin, "column_key", "column_version")
 
 
 def is_stateless(plugin: object) -> bool:

@@ -57,11 +57,12 @@ def returning(answer: object) -> Callable[..., object]:
     return lambda *_: answer
 
 
+HINT = 'return None to accept, or unschedulable("reason") from gangsched_framework.api to refuse'
 STATUS = "but expected Status or None"
 PAIR = "but expected (frozenset of node names or None, Status or None)"
 ROOM = "but expected (PostFilterResult or None, Status or None)"
 WRONG: dict[str, tuple[str, object, str]] = {
-    "filter says yes": ("filter", True, f"filter returned bool, {STATUS}"),
+    "filter says yes": ("filter", True, f"filter returned bool, {STATUS}; {HINT}"),
     "filter says no": ("filter", "no", f"filter returned str, {STATUS}"),
     "filter counts": ("filter", 5, f"filter returned int, {STATUS}"),
     "a status whose code is a word": (
@@ -74,7 +75,7 @@ WRONG: dict[str, tuple[str, object, str]] = {
         unschedulable(ValueError("x")),  # type: ignore[arg-type]
         f"filter returned Status(Code, (ValueError)), {STATUS}",
     ),
-    "a gate says yes": ("pre_enqueue", True, f"pre_enqueue returned bool, {STATUS}"),
+    "a gate says yes": ("pre_enqueue", True, f"pre_enqueue returned bool, {STATUS}; {HINT}"),
     "pre_filter says nothing": ("pre_filter", None, f"pre_filter returned None, {PAIR}"),
     "pre_filter gives a list of nodes": ("pre_filter", (["n1"], None), f"pre_filter returned (list, None), {PAIR}"),
     "post_filter gives a status alone": (
@@ -92,13 +93,13 @@ WRONG: dict[str, tuple[str, object, str]] = {
     "a score is a tuple": ("score", (5, None), "score returned (int, None), but expected int or Status"),
     "a score is no integer": ("score", 0.5, "score returned float, but expected int or Status"),
     "a score is a truth": ("score", True, "score returned bool, but expected int or Status"),
-    "permit says yes": ("permit", True, f"permit returned bool, {STATUS}"),
+    "permit says yes": ("permit", True, f"permit returned bool, {STATUS}; {HINT}"),
     "placements without a status": (
         "generate_placements",
         (),
         "generate_placements returned (), but expected (tuple of Placement, Status or None)",
     ),
-    "placement_feasible says yes": ("placement_feasible", True, f"placement_feasible returned bool, {STATUS}"),
+    "placement_feasible says yes": ("placement_feasible", True, f"placement_feasible returned bool, {STATUS}; {HINT}"),
     "a key that is text": ("sort_key", "a", "sort_key returned str, but expected a number or a tuple of numbers"),
     "a reason that is None": ("overused", None, "overused returned None, but expected str"),
     "events without hints": (

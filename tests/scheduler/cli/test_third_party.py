@@ -23,17 +23,18 @@ HEAD = """class Bad:
 """
 
 FILTER, SCORE = "filter(self, state, pod, node)", "score(self, state, pod, node)"
+HINT = 'return None to accept, or unschedulable("reason") from gangsched_framework.api to refuse'
 BROKEN = {
     "a filter that raises": (FILTER, "return 1 / 0", "filter raised ZeroDivisionError: division by zero (FILE:6)"),
     "a filter that ends the program": (FILTER, "raise SystemExit(3)", "filter raised SystemExit: 3 (FILE:6)"),
-    "a filter that says yes": (FILTER, "return True", "filter returned bool, but expected Status or None"),
+    "a filter that says yes": (FILTER, "return True", f"filter returned bool, but expected Status or None; {HINT}"),
     "a filter that says no": (FILTER, "return 'no'", "filter returned str, but expected Status or None"),
     "a score that is missing": (SCORE, "pass", "score returned None, but expected int or Status"),
     "a score that is a fraction": (SCORE, "return 0.5", "score returned float, but expected int or Status"),
     "a gate that says yes": (
         "pre_enqueue(self, pod)",
         "return True",
-        "pre_enqueue returned bool, but expected Status or None",
+        f"pre_enqueue returned bool, but expected Status or None; {HINT}",
     ),
     "a judge of placements that raises": (
         "placement_feasible(self, state, group, progress)",
@@ -90,7 +91,9 @@ def test_a_replay_ends_as_well(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, 
     install(monkeypatch, tmp_path, "pre_enqueue(self, pod)", "return True")
     trace = write(tmp_path / "t.jsonl", [add(0, node("n1")), add(1, pod("p")), add(2, pod("q"))])
     result = gangsched("replay", trace, "-c", configuration(tmp_path), *more)
-    complaint = "plugin Bad: pre_enqueue returned bool, but expected Status or None (for pod/default/p at 1s)\n"
+    complaint = (
+        f"plugin Bad: pre_enqueue returned bool, but expected Status or None; {HINT} (for pod/default/p at 1s)\n"
+    )
     assert (result.exit_code, result.stdout, result.stderr) == (2, "", complaint)
 
 
