@@ -101,6 +101,7 @@ _INTERNAL = (
         "titled",
         "seed_warnings",
         "tenant_override",
+        "resource_limits",
     ),
 )
 """A new member becomes public by being listed, so name the internal ones here before a release."""

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 
 from gangsched_framework.amount_text import quota_amount, quota_number
 from gangsched_framework.job_rules import is_created_on_admission
-from gangsched_framework.objects import POD, ResourceQuota
+from gangsched_framework.objects import POD, PriorityClass, ResourceQuota
 from gangsched_framework.quantity import UNIT
-from gangsched_framework.resource_quota import covers, quota_usage, used_with
+from gangsched_framework.resource_quota import covers, default_among, quota_usage, used_with
 from gangsched_framework.resources import quantity
 from gangsched_framework.volcano import (
     PERMIT,
@@ -36,6 +36,7 @@ class Quotas(InTreePlugin):
         self._quotas: dict[str, list[ResourceQuota]] = {}
         for _, quota in sorted(session.resource_quotas.items()):
             self._quotas.setdefault(quota.namespace, []).append(quota)
+        self._default_class = default_among(self.handle.lister(PriorityClass).all())
         self._used: dict[str, list[Counter[str]]] = {}
         session.add_job_enqueueable(self._enqueueable)
         session.add_job_enqueued(self._enqueued)
@@ -48,7 +49,7 @@ class Quotas(InTreePlugin):
             for job in self._session.jobs.values():
                 held_back = job.phase == PENDING and _waits_for_admission(job)
                 pods += [task.pod for task in job.tasks if task.node_name or not held_back]
-            self._used[namespace] = [used_with(quota, pods) for quota in self._quotas[namespace]]
+            self._used[namespace] = [used_with(quota, pods, self._default_class) for quota in self._quotas[namespace]]
         return self._used[namespace]
 
     def _enqueueable(self, job: JobInfo) -> Vote:
@@ -63,7 +64,8 @@ class Quotas(InTreePlugin):
                     held, more, limit = (quota_number(name, each) for each in (used[name], asked[name], hard))
                     text = f"ResourceQuota {quota.name} would need {held} + {more} {name}, above its limit of {limit}"
                     if job in self._session.changed and not _waits_for_admission(job):
-                        own = quota_usage(task.pod for task in job.tasks if covers(quota, task.pod))
+                        pods = (task.pod for task in job.tasks)
+                        own = quota_usage(pod for pod in pods if covers(quota, pod, self._default_class))
                         if used[name] - own[name] + asked[name] <= hard:
                             enough = quantity(*quota_amount(name, used[name] + asked[name]))
                             fix = f"raise {name} of ResourceQuota {quota.name} to {enough}"
