@@ -43,6 +43,7 @@ _ISO_SPAN = re.compile(r"P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+
 _DATE = re.compile(r"(\d{1,4}|[A-Za-z]{3,9})([-/. ])(\d\d?|[A-Za-z]{3,9}),?\2(\d{1,4})(?:,?[ T]+(.*))?", re.ASCII)
 _ISO_SECONDS = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d", re.ASCII)
 _TIME = re.compile(r"(\d\d?)(:[\d:.,]+)\s?([AP]M)? ?(Z|UTC|GMT|[-+][\d:]+)?")
+_MIDNIGHT = re.compile(r",?[ T]+(?:00?:00[:.,0]*|12:00[:.,0]*\s?AM) ?(Z|UTC|GMT|[-+][\d:]+)?$", re.IGNORECASE)
 _PACKED_DATE = re.compile(r"(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])", re.ASCII)
 _ROUNDED = re.compile(r"\d([.,]\d{1,5})?E\+(09|1\d)", re.ASCII)
 """A Unix time as a spreadsheet shows and saves it in a narrow column."""
@@ -69,6 +70,22 @@ def is_date(text: str) -> bool:
 
 def is_time_of_day(text: str) -> bool:
     return _TIME.fullmatch(text.upper()) is not None
+
+
+def is_whole_day(text: str) -> bool:
+    """Whether a cell is a date without a time, or at midnight."""
+    return is_date(text) and ":" not in _MIDNIGHT.sub("", text)
+
+
+def on_day(day: str, time: str) -> str:
+    """Join a date and a time of day. pandas and spreadsheets give a date the time of midnight, which is dropped."""
+    midnight = _MIDNIGHT.search(day)
+    if midnight is None:
+        return f"{day} {time}"
+    parts = _TIME.fullmatch(time.upper())
+    has_own_zone = parts is not None and parts[4] is not None
+    zone = "" if has_own_zone else midnight[1] or ""
+    return f"{day[: midnight.start()]} {time}{zone}"
 
 
 def may_be_packed_date(text: str) -> bool:
