@@ -51,6 +51,7 @@ _GATE_OF = {name: gate for name, _, gate in _PLUGINS}
 
 # These plugins are no longer in v1. Naming one is an error.
 REMOVED_PLUGINS = ("AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits")
+REMOVED_PLUGINS_HINT = f"; remove {', '.join(REMOVED_PLUGINS)}, since NodeVolumeLimits replaces them"
 
 
 def default_plugins(gates: Mapping[str, bool]) -> tuple[Entry, ...]:

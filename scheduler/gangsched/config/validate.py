@@ -8,7 +8,7 @@ from typing import Any
 from attrs import evolve
 
 from gangsched.config.arguments import arguments_of
-from gangsched.config.defaults import REMOVED_PLUGINS
+from gangsched.config.defaults import REMOVED_PLUGINS, REMOVED_PLUGINS_HINT
 from gangsched.config.document import API_VERSION, Document, Entry, PluginSet, WrittenProfile
 from gangsched.config.problems import Problem, duplicate, invalid, required
 from gangsched.documents.yaml_lines import ValuePath
@@ -88,7 +88,7 @@ def _profile_problems(profile: WrittenProfile, count: int, registry: Registry) -
 
 def _removed(entry: Entry) -> Problem:
     why = f'was invalid in version "v1" (KubeSchedulerConfiguration is version "{API_VERSION}")'
-    return invalid(entry.path, entry.name, why)
+    return evolve(invalid(entry.path, entry.name, why), hint=REMOVED_PLUGINS_HINT)
 
 
 def _are_tiers(entries: Sequence[Entry], registry: Registry) -> bool:
