@@ -49,4 +49,5 @@ class BindingCycle:
     def _forget(self, pod: Pod, node: str) -> None:
         """Free the pod's resources, and wake the pods that wait for them."""
         self._context.world.forget(pod)
+        self._context.submitter.failures_on_nodes += 1
         self._context.submitter.announce_freed_node(pod, node)
