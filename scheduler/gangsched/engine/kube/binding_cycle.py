@@ -33,7 +33,11 @@ class BindingCycle:
         pod = outcome.info.pod
         self._events.forget_claims(pod)
         context.frameworks[pod.scheduler_name].run_unreserve(outcome.state, pod, outcome.node)
+        current = context.world.pods.get(key)
+        is_added_again = current is not None and current.uid == pod.uid and not context.world.is_placed(pod)
         self._forget(pod, outcome.node)
+        if is_added_again:  # it was deleted during its binding, and a builder has given its namesake the same uid
+            return ()
         status = error(f'running Bind plugin "DefaultBinder": {message}')
         before = context.outbox.waiting()  # keep the decisions of an open cycle for that cycle's report
         context.submitter.fail(outcome.info, Failure(status, NOMINATION_CLEARED))
