@@ -88,11 +88,6 @@ class NoteLog:
             self._written[note] = None
         self._write(str(note))
 
-    def add_lines(self, lines: Iterable[str]) -> None:
-        """Add the output of one of several runs. Each distinct line is written once, whatever its level."""
-        for line in lines:
-            self(Note.from_line(line))
-
     @property
     def warnings(self) -> list[str]:
         """The text of each warning so far."""

@@ -29,14 +29,6 @@ def test_a_log_writes_a_note_once_and_a_plain_line_each_time():
     assert log.warnings == ["a", "b"]
 
 
-def test_the_lines_of_several_runs_count_once():
-    lines = []
-    log = NoteLog(lines.append)
-    log.add_lines(["jobs.csv: 3 jobs", "  warning: a"])
-    log.add_lines(["jobs.csv: 3 jobs", "  warning: a", "warning: b"])
-    assert lines == ["jobs.csv: 3 jobs", "  warning: a", "warning: b"]
-
-
 def test_a_file_named_like_a_warning_is_none():
     log = NoteLog(lambda _line: None)
     log("warning: jobs.csv: 3 jobs")
