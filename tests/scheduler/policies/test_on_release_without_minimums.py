@@ -3,9 +3,8 @@
 import pytest
 
 from gangsched import Engine
-from gangsched_framework.placement import Progress
+from gangsched_framework.status import Code, Status
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
-from gangsched_plugins.gang_scheduling import GangScheduling
 
 WITHOUT_GANGS = {
     "apiVersion": "kubescheduler.config.k8s.io/v1",
@@ -14,12 +13,11 @@ WITHOUT_GANGS = {
 }
 
 
-class HalfGang(GangScheduling):
-    name = "HalfGang"
-
+class HalfGang:
     def placement_feasible(self, state, group, progress):
-        doubled = Progress(scheduled=2 * progress.scheduled, remaining=2 * progress.remaining)
-        return super().placement_feasible(state, group, doubled)
+        if 2 * progress.scheduled >= group.group.required:
+            return None
+        return Status(Code.WAIT if progress.remaining else Code.UNSCHEDULABLE, ("less than half is placed",))
 
 
 def with_waiting_gang(**options):
