@@ -35,8 +35,6 @@ from gangsched_framework.objects import EntityKey, Pod
 _ROUNDS = 6
 _PAUSE_AFTER_REFUSAL = 2
 """Seconds to wait after a refused binding. The queue would retry a gang at once, and flood the server."""
-_PAUSE_BEHIND_BATCH = 0.1
-"""Seconds between two looks at the earlier batches that a batch waits for."""
 
 
 class _Outcome(Enum):
@@ -91,8 +89,8 @@ class _Batch:
 
     entity: EntityKey
     has_evicted: bool
-    earlier: list[_Batch]
-    """The entity's batches that were open in this one's cycle. It is emptied when this one is first sent."""
+    follows_another: bool
+    """Whether the entity had an open batch in this one's cycle."""
     bindings: dict[str, _Binding] = field(factory=dict)
     rounds: int = 0
     unanswered: int = 0
@@ -117,6 +115,8 @@ class Binder:
     _by_node: dict[str, dict[str, _Binding]] = field(init=False, factory=dict)
     _batches: dict[EntityKey, list[_Batch]] = field(init=False, factory=dict)
     """The open batches of each entity, oldest first."""
+    _held: dict[EntityKey, list[_Batch]] = field(init=False, factory=dict)
+    """Those of them that are not sent, because alone they would leave a gang bound in part."""
 
     @property
     def busy(self) -> bool:
@@ -124,7 +124,7 @@ class Binder:
 
     def bind(self, entity: EntityKey, binds: Sequence[Bind], has_evicted: bool) -> None:
         batches = self._batches.setdefault(entity, [])
-        batch = _Batch(entity, has_evicted, earlier=list(batches))
+        batch = _Batch(entity, has_evicted, follows_another=bool(batches))
         batches.append(batch)
         for bind in binds:
             binding = _Binding(self._cache.refs[Key("Pod", bind.pod)], bind, batch)
@@ -167,23 +167,36 @@ class Binder:
     def _withdraw_stranded(self, root: EntityKey, pods: Sequence[Pod]) -> None:
         self._withdraw_all(root, [pod.uid for pod in pods], f"{root} would no longer reach its minimum")
 
-    def _send_in_turn(self, batch: _Batch) -> None:
-        """Send the first round, unless the batch would leave a gang bound in part without its earlier batches."""
-        stranded = self._cache.gangs.stranded(batch.entity, batch.bindings) if batch.earlier else []
-        if stranded and not batch.failure and any(each.bindings for each in batch.earlier):
-            self._timers.after(_PAUSE_BEHIND_BATCH, partial(self._send_in_turn, batch))
-            return
-        batch.earlier.clear()
-        self._withdraw_stranded(batch.entity, stranded)
-        self._send(batch)
+    def release_held(self) -> None:
+        """Send the held batches that now reach their minimum, and give up those that no other batch can help.
+
+        Call this before cycles run, so that all the pods of a failed gang return to the queue together. If each batch
+        had its own timer, a cycle would count the pods of one that is about to fail, and so on for ever.
+        """
+        for entity in list(self._held):
+            held = self._held.pop(entity)
+            awaits_another = len(held) < len(self._batches[entity])
+            for batch in held:
+                if not (stranded := self._stranded(batch)):
+                    self._send(batch)
+                elif awaits_another and not batch.failure:
+                    self._held.setdefault(entity, []).append(batch)
+                else:
+                    self._withdraw_stranded(entity, stranded)
+                    self._retry(batch)
+
+    def _stranded(self, batch: _Batch) -> list[Pod]:
+        return self._cache.gangs.stranded(batch.entity, batch.bindings) if batch.follows_another else []
 
     def _start(self, batch: _Batch, failure: str | None) -> None:
-        if failure is None:
-            self._send_in_turn(batch)
-        else:
+        if failure is not None:
             for binding in batch.bindings.values():
                 binding.withdrawn = failure
             self._timers.after(_PAUSE_AFTER_REFUSAL, partial(self._retry, batch))
+        elif self._stranded(batch):
+            self._held.setdefault(batch.entity, []).append(batch)
+        else:
+            self._send(batch)
 
     def _send(self, batch: _Batch) -> None:
         batch.rounds += 1

@@ -128,7 +128,9 @@ class ClaimBinder:
         This reads the server's objects, so it does not depend on which plugins are enabled.
         """
         objects = self._cache.objects
-        pod, node = objects[ref.key], objects.get(Key("Node", bind.node))
+        pod, node = objects.get(ref.key), objects.get(Key("Node", bind.node))
+        if pod is None:
+            raise _Failed(f"pod {ref.key.name} has ended")
         if node is None:
             raise _Failed(f"node {bind.node} was deleted")
         for name in resource_claims(pod):

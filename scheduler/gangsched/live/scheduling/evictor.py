@@ -108,6 +108,16 @@ class Evictor:
             if key in needed or key == key_of(plan.by):
                 plan.withdrawn = reason
 
+    def withdraw_if_too_few(self, group: EntityKey) -> None:
+        """Stop the preemptions after which this group's tree would still be below its minimum."""
+        cache = self._cache
+        root = cache.gangs.root(group)
+        for plan in self._open:
+            if plan.by == root and not plan.withdrawn:
+                placed = {pod.uid for pod in plan.nominations}.union(cache.assumed)
+                if not cache.gangs.reaches_minimum(root, placed):
+                    plan.withdrawn = f"{group} has lost a member"
+
     def forget(self, uid: str) -> None:
         """Drop the records of a preemptor that was deleted or has started."""
         self._guard.preemptions.pop(uid, None)

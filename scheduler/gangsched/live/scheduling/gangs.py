@@ -94,13 +94,13 @@ class Gangs:
         found: dict[str, Pod] = {}
         for key in self._tree(root):
             starting = {pod.uid: pod for pod in self.waiting(key) if pod.uid in placed}
-            if (
-                starting
-                and not self.running(key)
-                and not (key in self.groups and self._is_met(self.groups[key], placed))
-            ):
+            if starting and not self.running(key) and not self.reaches_minimum(key, placed):
                 found |= starting
         return list(found.values())
+
+    def reaches_minimum(self, key: EntityKey, placed: Container[str]) -> bool:
+        """Whether the group has its minimum once the pods with these uids are bound too."""
+        return key in self.groups and self._is_met(self.groups[key], placed)
 
     def running(self, key: EntityKey) -> list[Pod]:
         """The pods below a group that have a node, and are neither lost nor finished."""

@@ -56,6 +56,10 @@ _SLICE = SECOND // 20
 _REPORT_SECONDS = 5
 
 
+def _is_resized(old: object, new: object) -> bool:
+    return isinstance(old, Pod) and isinstance(new, Pod) and old.usage.requested != new.usage.requested
+
+
 class LiveHost:
     """All calls come from one thread. After a PluginError the engine is unusable, and so is this host."""
 
@@ -87,7 +91,7 @@ class LiveHost:
         self._tried_first: set[EntityKey] = set()
         """The incomplete gangs that have had their out-of-turn cycle since the last change that could help them."""
         self._contested: set[str] = set()
-        """Nodes with an open binding, on which someone else has put a pod."""
+        """Nodes with an open binding, on which someone else has put or resized a pod."""
         self._attempts: dict[str, tuple[str, int]] = {}
         """For each open binding, the uid of its cycle's pod or root group, and when the cycle began."""
         self._warned = 0
@@ -123,12 +127,13 @@ class LiveHost:
             self._evictor.withdraw(ref.key, reason)
             self._binder.withdraw(ref.uid, reason)
         elif isinstance(new, Pod) and new.node_name not in ("", assumed_on, old and old.node_name):
-            if self._binder.heading_for(new.node_name):
-                self._contested.add(new.node_name)
+            self._contest(new.node_name)
             self._evictor.note_arrival(new)
+        elif _is_resized(old, new):
+            self._contest(cache.objects[ref.key].node_name)
         self._recheck_minimum(old, new)
         for group in diminished_groups:
-            self._binder.withdraw_if_too_few(group)
+            self._lost_member(group)
         if deleted:
             self._status.forget(ref.uid)
             self._evictor.forget(ref.uid)
@@ -136,6 +141,10 @@ class LiveHost:
             self._guard.returning.discard(ref.uid)
         if not isinstance(new, Pod) or new.terminal or (new.group_key and not new.node_name):
             self._tried_first.clear()
+
+    def _contest(self, node: str) -> None:
+        if self._binder.heading_for(node):
+            self._contested.add(node)
 
     def _guard_if_returning(self, obj: object) -> None:
         if self._setup.allow_preemption and isinstance(obj, Pod) and comes_straight_back(obj, self._setup.name):
@@ -146,7 +155,11 @@ class LiveHost:
             self._binder.withdraw_if_too_few(old.parent_key or old.key)
             self._evictor.withdraw(key_of(self._cache.gangs.root(old.parent_key or old.key)), f"{old.key} has changed")
         elif isinstance(old, Pod) and old.group_key and not self._is_still_member(new, old.group_key):
-            self._binder.withdraw_if_too_few(old.group_key)
+            self._lost_member(old.group_key)
+
+    def _lost_member(self, group: EntityKey) -> None:
+        self._binder.withdraw_if_too_few(group)
+        self._evictor.withdraw_if_too_few(group)
 
     def _is_still_member(self, pod: Pod | None, group: EntityKey) -> bool:
         return pod is not None and pod.group_key == group and not pod.terminal and pod.uid not in self._cache.gangs.lost
@@ -155,6 +168,7 @@ class LiveHost:
         """Retry open bindings without running a cycle. Returns True while writes are still open."""
         if not self._writer.paused():
             self._timers.run()
+            self._binder.release_held()
         return self._binder.busy or self._writer.unanswered.total() > 0
 
     def schedule(self) -> bool:
@@ -174,6 +188,7 @@ class LiveHost:
         core.advance(now - core.now)
         self._timers.run()
         self._claims.poll(now)
+        self._binder.release_held()
         # Complete partly bound gangs first, before other pods take their room.
         for root in self._cache.gangs.incomplete():
             if root not in self._tried_first:
