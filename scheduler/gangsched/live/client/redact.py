@@ -121,6 +121,7 @@ COMMANDS = {
     *("command", "args", "arguments", "javaOptions", "hadoopConf", "redisPassword"),
     *("entrypoint", "serveConfigV2", "rayStartParams", "storageUri"),
 }
+_PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _WORD = re.compile("[A-Z]+s?(?![a-z])|[A-Z]?[a-z]+")
 """A word of a field's name, in camelCase, snake_case, kebab-case or capitals."""
 _ENVIRONMENT = re.compile(
@@ -188,20 +189,29 @@ def _redact_users_spec(value: object) -> None:
     if isinstance(value, list):
         for each in value:
             _redact_users_spec(each)
-    elif isinstance(value, dict) and is_pod_spec(value):
-        _redact_pod_spec(value)
     elif isinstance(value, dict):
         _redact_metadata(value)
-        for name, each in list(value.items()):
-            if name in COMMANDS or holds_environment(name, each):
-                del value[name]
-            elif _names_environment(name) and has_pods(each):
-                value[name] = _only_roles(each)
-                _redact_users_spec(value[name])
-            elif name == "sparkConf" and isinstance(each, dict):
-                value[name] = {key: text for key, text in each.items() if _SPARK_SIZE.search(key)}
-            elif not _USER_KEYS.search(name):
-                _redact_users_spec(each)
+        _redact_volumes(value.get("volumes"))
+        of_pod: Collection[str] = ()
+        if is_pod_spec(value):  # an operator may put fields of its own beside those of the pod
+            _redact_containers(value)
+            of_pod = known_fields("PodSpec")
+        for name in list(value):
+            if name not in of_pod:
+                _redact_users_field(value, name)
+
+
+def _redact_users_field(holder: Manifest, name: str) -> None:
+    value = holder[name]
+    if name in COMMANDS or name in _PROBES or holds_environment(name, value):
+        del holder[name]
+    elif _names_environment(name) and has_pods(value):
+        holder[name] = _only_roles(value)
+        _redact_users_spec(holder[name])
+    elif name == "sparkConf" and isinstance(value, dict):
+        holder[name] = {key: text for key, text in value.items() if _SPARK_SIZE.search(key)}
+    elif not _USER_KEYS.search(name):
+        _redact_users_spec(value)
 
 
 def _redact_metadata(holder: Manifest) -> None:
@@ -211,12 +221,18 @@ def _redact_metadata(holder: Manifest) -> None:
             meta["annotations"] = _annotations(meta["annotations"])
 
 
-def _redact_pod_spec(spec: Manifest) -> None:
+def _redact_containers(spec: Manifest) -> None:
     spec.pop("ephemeralContainers", None)
     for field in ("containers", "initContainers"):
         if spec.get(field):
             spec[field] = [{name: each[name] for name in _CONTAINER if name in each} for each in spec[field]]
-    for volume in (each for each in spec.get("volumes") or () if isinstance(each, dict)):
+
+
+def _redact_volumes(volumes: object) -> None:
+    if not isinstance(volumes, list):
+        return
+    for volume in (each for each in volumes if isinstance(each, dict)):
         volume.pop("gitRepo", None)
-        (volume.get("csi") or {}).pop("volumeAttributes", None)
-        (volume.get("flexVolume") or {}).pop("options", None)
+        for source, attributes in (("csi", "volumeAttributes"), ("flexVolume", "options")):
+            if isinstance(volume.get(source), dict):
+                volume[source].pop(attributes, None)

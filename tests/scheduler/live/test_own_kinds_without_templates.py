@@ -1,0 +1,38 @@
+"""A user's kind may mix its own fields with those of a pod. Even ``--keep`` then keeps no environment or command."""
+
+import json
+
+import pytest
+
+from gangsched.live.client.redact import redacted
+from gangsched.live.recording.file_filter import FileFilter
+from tests.claim_manifests import manifest
+
+SECRET = "hunter2"
+CONTAINER = {"name": "main", "image": "model"}
+PAIRS = [{"name": "DB", "value": SECRET}]
+
+
+def dumped(spec):
+    received = json.loads(json.dumps(manifest("example.com/v1", "Server", "s", spec=spec)))
+    return FileFilter(keep=["*"]).filtered(redacted(received))["spec"]
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        {"containers": [CONTAINER], "env": PAIRS},
+        {"predictor": {"containers": [CONTAINER], "model": {"args": [SECRET]}}},
+        {"containers": [], "worker": {"containers": [CONTAINER | {"env": PAIRS}]}},
+        {"sidecar": {"livenessProbe": {"httpGet": {"httpHeaders": PAIRS}}}},
+        {"volumes": [{"csi": {"volumeAttributes": {"login": SECRET}}}]},
+    ],
+)
+def test_a_credential_is_dropped_wherever_the_kind_keeps_it(spec):
+    assert SECRET not in json.dumps(dumped(spec))
+
+
+@pytest.mark.parametrize("volumes", [3, [{"csi": "fast"}], [{"persistentVolumeClaim": {"claimName": "data"}}]])
+def test_sizes_and_selectors_beside_containers_stay(volumes):
+    spec = {"containers": [CONTAINER], "nodeSelector": {"env": "prod"}, "numEnvs": 8, "volumes": volumes}
+    assert dumped(spec) == spec
