@@ -64,6 +64,15 @@ def test_a_recording_names_the_node_from_whose_speed_a_duration_is_converted(rec
     assert runs(whole, nodes=without_room, speed="H100=3") == [("a", 1, 31)]
 
 
+def test_a_pod_that_is_edited_and_outlasts_the_recording_keeps_the_node_that_it_ran_on(record):
+    a = stored(pod("a"))
+    labelled = stored(a, metadata={"labels": {"role": "leader"}})
+    whole, _ = record({1: [changed(a)], 10: [bind(a)], 20: [bind(labelled)], 99: [changed(stored(pv("disk")))]})
+    without_room = [{"name": "elsewhere", "gpus": 0, "cpu": 0, "memory": 0, "model": "H100"}]
+    ((_, start, end),) = runs(whole)
+    assert runs(whole, nodes=without_room, speed="H100=3") == [("a", start, start + 3 * (end - start))]
+
+
 def test_a_gang_that_starts_later_than_it_really_ended_still_has_its_group(record):
     old, group, member = map(stored, [pod("old", cpu=4, nodeName="n1"), *job("g", 1)])
     story = {0: map(changed, (old, group, member)), 1: [bind(member)], 6: map(deleted, (member, group))}

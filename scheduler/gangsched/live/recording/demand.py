@@ -189,7 +189,8 @@ class Demand:
         elif isinstance(obj, PodGroup | CompositePodGroup):
             check_group(Identity.of(obj), obj)
         if known is not None and _can_update(known.obj, obj):
-            yield "update", manifest
+            # An update replaces the annotations, and a pod that outlasts the recording gets no later line.
+            yield "update", _annotated(manifest, known.observed) if known.observed else manifest
         else:
             if known is not None or ref.key in self._undeleted:
                 self._undeleted.discard(ref.key)
