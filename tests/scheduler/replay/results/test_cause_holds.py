@@ -469,6 +469,13 @@ def test_a_gang_that_runs_in_a_rack_needs_room_in_that_rack(causes, cpu, cause):
     assert causes(*nodes, *gang(2, 1, 1, **RACK), *lost) == {cause: 60}
 
 
+@pytest.mark.parametrize("first, later, seconds_apart", [("r2", "r1", 30), ("r1", "r2", 70)])
+def test_a_node_counts_for_the_rack_that_its_label_named_at_the_time(causes, first, later, seconds_apart):
+    nodes = [in_rack("a", "r1"), in_rack("b", first), {"t": 30, "update": in_rack("b", later)}]
+    short_of_a_pod = gang(3, 3, 3, **RACK)
+    assert causes(*nodes, *short_of_a_pod) == {"topology": seconds_apart, "other": END - seconds_apart}
+
+
 def test_a_group_needs_its_rack_beside_one_that_needs_none(causes):
     groups = [*gang(2, 3, 3, parent="top", **RACK), *gang(1, 1, name="h", parent="top")]
     assert causes(in_rack("a", "r1"), in_rack("b", "r2"), composite("top", 2), *groups) == {"topology": END}

@@ -10,7 +10,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gangsched.replay.results.causes.free import Amounts, FreeSpace, Indexes
-from gangsched.replay.results.causes.model import Cause, Shape
+from gangsched.replay.results.causes.model import ABSENT, Cause, Shape
 from gangsched_framework.backfill import Need
 from gangsched_framework.columns import Mask
 
@@ -106,10 +106,12 @@ def _place(space: FreeSpace, shape: Shape, nodes: _Nodes) -> Mask:
     placed = np.zeros(len(nodes.versions), bool)
     position = np.full(space.node_count, -1)
     position[nodes.rows] = np.arange(len(nodes.rows))
-    for rows in space.domains(shape.domain):
+    for rows, is_member in space.domains(shape.domain):
         within = position[rows]
         if len(within := within[within >= 0]):
-            trial = _Nodes(nodes.rows[within], nodes.free[:, :, within], nodes.versions[:, within])
+            versions = nodes.versions[:, within]
+            versions[~is_member.take(versions)] = ABSENT
+            trial = _Nodes(nodes.rows[within], nodes.free[:, :, within], versions)
             fits = _first_fit(space, shape, trial) & ~placed
             nodes.free[:, np.flatnonzero(fits)[:, None], within] = trial.free[:, fits]
             placed |= fits

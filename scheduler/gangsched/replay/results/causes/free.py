@@ -126,10 +126,15 @@ class FreeSpace:
             pools.add(self._pool_by_rules[need.node_rules])
         return pools.pop() if len(pools) == 1 else self.pool(np.any([each.accepts for each in pools], axis=0))
 
-    def _domains(self, domain: Hashable) -> list[Indexes]:
-        return [
-            np.array(sorted(map(self._rows.__getitem__, names)), np.intp) for names in self._history.domains(domain)
-        ]
+    def _domains(self, domain: Hashable) -> list[tuple[Indexes, Mask]]:
+        """For each domain, the rows of the nodes that were ever in it, and for each version whether it is."""
+        nodes, found = self._history.nodes, []
+        for versions in self._history.domains(domain):
+            rows = sorted({self._rows[nodes[version].name] for version in versions})
+            is_member = np.zeros(len(nodes) + 1, bool)
+            is_member[list(versions)] = True
+            found.append((np.array(rows, np.intp), is_member))
+        return found
 
     # --- over time --------------------------------------------------------------------------------------------------
 

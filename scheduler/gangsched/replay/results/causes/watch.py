@@ -238,17 +238,17 @@ def _accepts(nodes: Sequence[Node], need: Need) -> list[bool]:
 
 def _domains_of(
     nodes: Sequence[Node], hypernodes: Iterable[HyperNode]
-) -> Callable[[Hashable], Sequence[Sequence[str]]]:
-    """Return ``History.domains`` for the latest version of each of ``nodes``."""
-    latest = sorted({node.name: node for node in nodes}.values(), key=attrgetter("name"))
+) -> Callable[[Hashable], Sequence[Sequence[int]]]:
+    """Return ``History.domains``."""
 
-    def domains(domain: Hashable) -> Sequence[Sequence[str]]:
+    def domains(domain: Hashable) -> Sequence[Sequence[int]]:
         assert isinstance(domain, Domain)
         sets = node_sets(Domain(domain.label, domain.network))
-        return [names for names in sets if not domain.beside or domain.beside in names]
+        beside = {version for version, node in enumerate(nodes) if node.name == domain.beside}
+        return [versions for versions in sets if not domain.beside or not beside.isdisjoint(versions)]
 
     @cache
-    def node_sets(domain: Domain) -> list[list[str]]:
-        return domain.node_sets(latest, hypernodes)
+    def node_sets(domain: Domain) -> list[list[int]]:
+        return domain.node_sets(nodes, hypernodes)
 
     return domains
