@@ -10,6 +10,7 @@ from attrs import evolve
 
 from gangsched import Decision, Engine, GangschedError
 from gangsched.checkpoint import file, schema
+from gangsched.checkpoint.codec import decode
 from gangsched.manifests.reading.context import Context
 from gangsched_framework.objects import ClusterObject
 from gangsched_framework.testing import make_pod
@@ -65,6 +66,20 @@ def test_a_key_that_nobody_reads_is_refused(path, tmp_path):
 
     with pytest.raises(GangschedError, match=r"holds state.*\.later, which this release does not know"):
         Engine.load(edited(tmp_path, add_key))
+
+
+def test_a_key_that_could_not_be_loaded_is_not_saved(tmp_path, monkeypatch):
+    monkeypatch.delitem(schema.STATE, "host")
+    with pytest.raises(GangschedError, match=r"holds state\.host"):
+        Engine().save(tmp_path / "saved")
+    assert not list(tmp_path.iterdir())
+
+
+def test_an_item_that_nobody_reads_is_refused():
+    with pytest.raises(ValueError, match="zip"):
+        decode({"types": {"Taint": ["key"]}, "objects": [["Taint", "k", "surplus"]], "state": None})
+    with pytest.raises(ValueError, match="zip"):
+        schema.check_keys({"core": {"binding": [(None, None, None, "surplus")]}})
 
 
 def test_the_engine_writes_every_key_that_the_schema_accepts():
