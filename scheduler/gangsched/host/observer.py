@@ -7,7 +7,7 @@ from typing import TypeVarTuple
 
 from gangsched.engine.model.report import CycleReport
 from gangsched.host.jobs.submitted_job import SubmittedJob
-from gangsched_framework.objects import ClusterObject, Node, Pod
+from gangsched_framework.objects import ClusterObject, Group, Node, Pod
 
 _Arguments = TypeVarTuple("_Arguments")
 
@@ -19,6 +19,9 @@ class Observer:
 
     def applied(self, obj: ClusterObject) -> None:
         """A user or a controller has created or updated the object. Admission may still hold a new pod."""
+
+    def duration_changed(self, obj: Pod | Group) -> None:
+        """A waiting pod or a job's root has taken the duration that it now states. No other update changes one."""
 
     def deleting(self, obj: ClusterObject) -> None:
         """The object is about to be deleted."""

@@ -279,11 +279,12 @@ def test_a_restart_that_is_partly_paid_stays_so_when_the_job_changes():
     assert ends(engine) == {"p": 110}
 
 
-def test_a_waiting_pod_keeps_its_progress_through_an_update():
+def test_a_waiting_pod_keeps_its_progress_and_its_duration_through_an_update():
     engine = at(started(NODES[0], alone(), resumes=True), 40)
     engine.api_server.drain(engine.core.node("a"))
     engine.apply(evolve(engine.cluster.pods["default/p"], **lasting(200)), NODES[1])
-    assert ends(at(engine, 40)) == {"p": 200}
+    assert ends(at(engine, 40)) == {"p": 100}
+    assert any("has saved progress" in text for text in engine.warnings)
 
 
 def test_a_member_that_gets_its_own_duration_no_longer_slows_its_job():

@@ -34,11 +34,11 @@ NEW = add(80, pod("new", "1", "g"))
 LIVES = {
     "a failed pod is not replaced": ([*gang(1, 4), FAILS, LAST], {}, (0, 40, 0)),
     "a pod of another name replaces a failed one": ([*gang(1, 4), FAILS, NEW, LAST], {}, (0, 10, 0)),
-    "the clock of a whole job still misses that pod": ([*gang(1, 4, whole="90s"), FAILS, NEW], {}, (0, 10 + 5, 0)),
+    "it does so in a whole job too": ([*gang(1, 4, whole="90s"), FAILS, NEW], {}, (0, 10, 0)),
     "a service that has lost a victim is scaled up": (
         [*gang(1, 4), add(40, URGENT), NEW, LAST],
         {"evicted": "lost"},
-        (0, 10 + 24, 0),
+        (0, 10, 0),
     ),
     "a service lacks half of its pods": ([*gang(1, 8), LAST], {}, (0, 100, 0)),
     "a service is scaled down": ([*gang(1, 8), *SHRINKS, delete(80, "Pod", "p5"), LAST], {}, (0, 25 + 10 + 24, 0)),

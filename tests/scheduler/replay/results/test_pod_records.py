@@ -320,7 +320,7 @@ def test_parts_of_a_gpu_count_in_the_gpu_time():
 def test_an_update_may_give_a_waiting_pod_another_duration(tmp_path):
     events = [add(0, pod("a", duration="5s")), update(1, pod("a", duration="9s")), add(2, node("n1"))]
     events += [add(2, pod("b", duration="5s", nodeName="n1")), update(3, pod("b", nodeName="n1"))]
-    assert columns(replayed(tmp_path, events).jobs, "duration") == [(9,), (None,)]
+    assert columns(replayed(tmp_path, events).jobs, "duration") == [(9,), (5,)]
 
 
 def test_a_pod_whose_group_never_comes_counts_in_no_wait(tmp_path):
