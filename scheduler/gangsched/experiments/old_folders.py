@@ -1,6 +1,7 @@
-"""Recounts the whole jobs of a run folder of 0.6.0 or earlier, which has rows only for PodGroups and pods.
+"""Recounts the whole jobs of an older run folder.
 
-Such a folder holds no composite's minimum, so the figures of a tree with optional children may be wrong.
+A folder of 0.6.0 or earlier has rows only for PodGroups and pods. It holds no composite's minimum, so the figures of a
+tree with optional children may be wrong. A folder of 1.5.0 or earlier counts the pods of DaemonSets as jobs.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from gangsched.replay.results.records import Span
+from gangsched.replay.results.spread import Spread
 from gangsched.replay.results.tables import OwnColumns, Row, spans_text
 from gangsched.replay.results.time_in_line import PodTimes, spans_from_pods
 from gangsched.replay.results.trees import numbered
@@ -27,6 +29,25 @@ class Part(NamedTuple):
 
 def is_tree(root: str | None) -> bool:
     return (root or "").startswith(f"{COMPOSITE_POD_GROUP}/")
+
+
+def is_daemon(job: Row) -> bool:
+    """Whether the row of a whole job is that of a DaemonSet's pod."""
+    workload = job.get("job_workload") or job.get("workload")  # the first is ours if the trace has the second
+    return str(workload).startswith("daemonset/") and str(job["job"]).startswith("pod/")
+
+
+def without_daemons(whole_jobs: list[Row], summary: Row) -> tuple[list[Row], Row]:
+    """Return the whole jobs without the pods of DaemonSets, and the summary with the times of those jobs."""
+    jobs = [job for job in whole_jobs if not is_daemon(job)]
+    if len(jobs) == len(whole_jobs):
+        return whole_jobs, summary
+    own, recounted = OwnColumns.among(whole_jobs[0]), dict(summary)
+    for key, column in (("waiting_seconds", "wait"), ("queued_seconds", own.queued), ("delay_seconds", own.delay)):
+        if key in summary:
+            times = (round(job[column] * SECOND) for job in jobs if job[column] is not None)
+            recounted[key] = Spread.of(times).document()
+    return jobs, recounted
 
 
 def recount(parts: Sequence[Part], summary: Row) -> list[Row]:

@@ -208,12 +208,12 @@ def test_with_a_capability_the_series_follows_what_every_queue_deserves(tmp_path
 @pytest.mark.parametrize(
     "others", [[], [queue("a", 1) | {"spec": {"capability": {"cpu": 1}}}]], ids=["weights", "limits"]
 )
-def test_a_queue_without_a_queue_object_deserves_nothing_and_ends_with_its_last_pod(
+def test_a_queue_without_a_queue_object_has_the_weight_1_and_ends_with_its_last_pod(
     tmp_path: Path, others: Any
 ) -> None:
     events = [add(0, each) for each in (NODE, *others, pod("x0", "x", 10))] + [add(20, pod("x1", "x", 5))]
     replay = replayed(tmp_path, events, queues=[])
-    assert cpu_shares(replay) == [(0, "x", 1, 0), (20, "x", 1, 0)]
+    assert cpu_shares(replay) == [(0, "x", 1, 1), (20, "x", 1, 1)]
     assert replay.summary["queues"]["x"]["allocated"]["cpu"] == 15 / 25
 
 
