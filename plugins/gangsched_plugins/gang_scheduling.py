@@ -22,14 +22,12 @@ from gangsched_framework.task_minimums import missing_by_task
 from gangsched_plugins import names
 
 _TASKS_UNCOUNTED = Status(Code.WAIT, ("the minimum of each task is not yet checked",), names.GANG_SCHEDULING)
-_WAITING = unresolvable(
-    "waiting for minCount pods from a gang to appear in scheduling queue", plugin=names.GANG_SCHEDULING
-)
+_WAITING = "waiting for minCount pods from a gang to appear in scheduling queue"
 
 
 @lru_cache(maxsize=4096)
-def _tree_waits(root: str) -> Status:
-    return unresolvable(f'waiting for composite pod group "{root}" tree to meet quorum', plugin=names.GANG_SCHEDULING)
+def _tree_waits(root: str, plugin: str) -> Status:
+    return unresolvable(f'waiting for composite pod group "{root}" tree to meet quorum', plugin=plugin)
 
 
 @lru_cache(maxsize=4096)
@@ -53,6 +51,8 @@ class GangScheduling:
         self._handle = handle
         self._forest = handle.forest
         self._composite = handle.feature_gates.get("CompositePodGroup", False)
+        # The queue runs the hints of the plugin that the status names, and a subclass has a name of its own.
+        self._waiting = unresolvable(_WAITING, plugin=self.name)
 
     # --- PreEnqueue -------------------------------------------------------------------------------------------------
 
@@ -70,8 +70,8 @@ class GangScheduling:
         if ready:
             return None
         if isinstance(root, PodGroup):
-            return _WAITING
-        return _tree_waits(root.name)
+            return self._waiting
+        return _tree_waits(root.name, self.name)
 
     # --- PlacementFeasible ------------------------------------------------------------------------------------------
 

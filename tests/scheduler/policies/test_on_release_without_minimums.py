@@ -4,7 +4,8 @@ import pytest
 
 from gangsched import Engine
 from gangsched_framework.status import Code, Status
-from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from gangsched_plugins.gang_scheduling import GangScheduling
 
 WITHOUT_GANGS = {
     "apiVersion": "kubescheduler.config.k8s.io/v1",
@@ -64,3 +65,19 @@ def test_a_retry_is_still_skipped_if_no_pod_has_room():
     engine = with_waiting_gang(policy="fifo")
     engine.delete("small")
     assert not list(engine.run())
+
+
+@pytest.mark.parametrize("policy", ["fifo", "kube"])
+@pytest.mark.parametrize("in_tree", [False, True])
+def test_a_subclass_in_place_of_gang_scheduling_lets_a_complete_gang_start(in_tree, policy):
+    class OwnGangs(GangScheduling):
+        name = "OwnGangs"
+
+    engine = Engine(config=WITHOUT_GANGS, policy=policy, plugins=[OwnGangs])
+    group = make_pod_group("job").min_count(2)
+    if in_tree:
+        engine.apply(make_composite_pod_group("tree").min_group_count(1).obj())
+        group = group.parent("tree")
+    engine.apply(make_node("n").capacity(pods=110).obj(), group.obj(), make_pods(2).in_group("job").obj())
+    engine.run()
+    assert (len(engine.bindings), engine.now) == (2, 0)
