@@ -25,6 +25,7 @@ from gangsched_framework.testing import make_composite_pod_group, make_node, mak
 
 Manifest = dict[str, Any]
 
+_HOSTNAME = "kubernetes.io/hostname"
 _POST_FILTER = {"enabled": [{"name": "PreemptionToleration"}], "disabled": [{"name": "DefaultPreemption"}]}
 TOLERATION = {
     "apiVersion": "kubescheduler.config.k8s.io/v1",
@@ -111,6 +112,33 @@ def deleted_nodes(jobs: int) -> Iterator[Manifest]:
         events += [{"t": time, "delete": f"node/n{number}"}, {"t": time, "add": replacement}]
     yield header
     yield from sorted(events, key=lambda event: event["t"])
+
+
+def gangs_apart(jobs: int, *, required: bool) -> Iterator[Manifest]:
+    """Yield a backlog of gangs whose pods prefer to be apart, or must spread over the nodes."""
+    for line in tree_trace(jobs, 24, widths=(1,), gap=50):
+        added = line.get("add", {})
+        if added.get("kind") == "Node":
+            added["metadata"]["labels"] = {_HOSTNAME: added["metadata"]["name"]}
+        elif added.get("kind") == "Pod":
+            spec = added["spec"]
+            labels = added["metadata"]["labels"] = {"job": spec["schedulingGroup"]["podGroupName"]}
+            term = {"topologyKey": _HOSTNAME, "labelSelector": {"matchLabels": labels}}
+            if required:
+                spec["topologySpreadConstraints"] = [{**term, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]
+            else:
+                terms = [{"weight": 100, "podAffinityTerm": term}]
+                spec["affinity"] = {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": terms}}
+        yield line
+
+
+def hours_apart(jobs: int) -> float:
+    """An embedded engine runs for four hours beside a backlog of gangs whose pods prefer to be apart."""
+    engine = Engine(finish_by_duration=True)
+    engine.apply([line["add"] for line in gangs_apart(jobs, required=False) if "add" in line])
+    start = process_time()
+    engine.run_until("4h")
+    return process_time() - start
 
 
 def equal_reclaimers(jobs: int) -> float:
@@ -209,6 +237,9 @@ SHAPES: dict[str, tuple[int, Callable[[int], float]]] = {
     "waiting_trees": (130, lambda jobs: _replayed(tree_trace(jobs, 32, widths=(2, 3)))),
     "running_trees": (130, lambda jobs: _replayed(running_trees(jobs))),
     "deleted_nodes": (100, lambda jobs: _replayed(deleted_nodes(jobs))),
+    "affinity": (150, lambda jobs: _replayed(gangs_apart(jobs, required=False))),
+    "spread": (150, lambda jobs: _replayed(gangs_apart(jobs, required=True))),
+    "hours_apart": (150, hours_apart),
     "reclaimers": (400, equal_reclaimers),
     "priorities": (100, lambda jobs: _replayed(tree_trace(jobs, 24, priorities=3))),
     "toleration": (70, lambda jobs: _replayed(tree_trace(jobs, 12, widths=(1,), priorities=3), config=TOLERATION)),

@@ -1,0 +1,167 @@
+"""Backlogs with affinity, spread, host ports or durations on the pods, against the plain algorithm."""
+
+from copy import deepcopy
+from random import Random
+
+import pytest
+
+from gangsched import Engine
+from gangsched.engine.accel.columns import columns
+from gangsched.engine.accel.columns.column_search import ColumnSearch
+from gangsched_framework.durations import DURATION, SECOND
+from gangsched_framework.testing import make_pod
+from tests.budget import seeds
+from tests.properties import test_busy_traces as busy
+from tests.properties.same import spelled
+from tests.properties.test_unseen_retries import counted, seen
+
+HOST = "kubernetes.io/hostname"
+REQUIRED, PREFERRED = (f"{word}DuringSchedulingIgnoredDuringExecution" for word in ("required", "preferred"))
+
+
+@pytest.fixture(autouse=True)
+def columns_beside_any_nominations(monkeypatch):
+    monkeypatch.setattr(columns, "NODES_PER_NOMINATED", 0)
+
+
+def rules(key, labels):
+    term = {"topologyKey": key, "labelSelector": {"matchLabels": labels}}
+    return {
+        "apart": {"affinity": {"podAntiAffinity": {REQUIRED: [term]}}},
+        "rather apart": {"affinity": {"podAntiAffinity": {PREFERRED: [{"weight": 50, "podAffinityTerm": term}]}}},
+        "together": {"affinity": {"podAffinity": {REQUIRED: [term | {"topologyKey": "rack"}]}}},
+        "spread": {"topologySpreadConstraints": [term | {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]},
+        "rather spread": {"topologySpreadConstraints": [term | {"maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway"}]},
+    }
+
+
+def objects_of(events, *kinds):
+    return [event["add"] for event in events if event.get("add", {}).get("kind") in kinds]
+
+
+def add_rules(draw, events):
+    """Give most jobs a rule about their own pods, or about a role that the pods of any job may have."""
+    for node in objects_of(events, "Node"):
+        node["metadata"]["labels"][HOST] = node["metadata"]["name"]
+    of_job = {}
+    for pod in objects_of(events, "Pod"):
+        job = pod["metadata"]["name"].partition("-")[0]
+        choices = rules(draw.choice((HOST, HOST, "rack")), draw.choice(({"job": job}, {"job": job}, {"role": "a"})))
+        rule, has_port = of_job.setdefault(job, (draw.choice([*choices.values(), {}]), draw.random() < 0.2))
+        pod["metadata"]["labels"] = {"job": job, "role": draw.choice("ab")}
+        pod["spec"] |= deepcopy(rule)
+        if has_port:
+            pod["spec"]["containers"][0]["ports"] = [{"containerPort": 80, "hostPort": 80}]
+
+
+def move_durations_to_pods(draw, events):
+    for group in objects_of(events, "PodGroup", "CompositePodGroup"):
+        group["metadata"].get("annotations", {}).pop(DURATION, None)
+    for pod in objects_of(events, "Pod"):
+        pod["metadata"]["annotations"] = {DURATION: f"{draw.choice((30, 30, 55, 90))}s"}
+
+
+EDITS = {"rules": [add_rules], "durations": [move_durations_to_pods], "both": [add_rules, move_durations_to_pods]}
+
+
+def random_trace(draw, edits):
+    events = busy.random_trace(draw)
+    for edit in EDITS[edits]:
+        edit(draw, events)
+    return events
+
+
+@pytest.mark.parametrize("seed", seeds(4, 100))
+@pytest.mark.parametrize("edits", EDITS)
+def test_a_replay_gives_the_plain_decisions(edits, seed):
+    draw = Random(seed)
+    events = random_trace(draw, edits)
+    options = draw.choice(({}, {"grace": 7}, {"grace": 30}, {"evicted": "lost"}, {"until": 150}, {"causes": True}))
+    few, many = busy.compared(events, policy="kube", **options)
+    if seed == 0:  # another trace may have nothing to skip
+        assert few < many
+
+
+def engines_with_cycles():
+    """Return a fast and a plain engine, each with the list of the cycles that it really runs."""
+    made = (Engine(accelerators=on, finish_by_duration=True, on_warning=lambda _: None) for on in (True, False))
+    return [(counted(engine, cycles), cycles) for engine, cycles in zip(made, ([], []), strict=True)]
+
+
+@pytest.mark.parametrize("seed", seeds(2, 50))
+@pytest.mark.parametrize("edits", EDITS)
+def test_run_until_leaves_the_plain_state(edits, seed):
+    kinds = "PriorityClass", "Node", "CompositePodGroup", "PodGroup", "Pod"
+    objects = objects_of(random_trace(Random(seed), edits), *kinds)
+    objects = list({(each["kind"], each["metadata"]["name"]): each for each in objects}.values())
+    (fast, few), (plain, many) = engines_with_cycles()
+    for part in (objects[: len(objects) * 2 // 3], objects[len(objects) * 2 // 3 :]):
+        for engine in (fast, plain):
+            engine.apply(part)
+            engine.run_until(engine.now + 130 * SECOND)
+        assert seen(fast, idle=False) == seen(plain, idle=False)
+    if seed == 0:
+        assert len(few) < len(many)
+
+
+@pytest.mark.parametrize("seed", seeds(6, 100))
+def test_pods_with_rules_get_the_plain_reports_beside_nominated_pods(seed, monkeypatch):
+    draw, searches, refused_beside = Random(seed), [], ColumnSearch._refused_beside
+    monkeypatch.setattr(ColumnSearch, "_refused_beside", lambda *given: searches.append(1) or refused_beside(*given))
+    nodes = [busy.node(f"n{at}", "abc"[at % 3]) for at in range(8)]
+    jobs = [busy.random_job(draw, f"j{at}", draw.choice(("low", "high", "high")), {}) for at in range(6)]
+    events = busy.trace(busy.added(0, [*nodes, *(each for job in jobs for each in job)]))
+    add_rules(draw, events)
+    low = [make_pod(f"low{at}").requests(gpu=draw.choice((2, 6))).node(f"n{at}").obj() for at in range(8)]
+    nominated = make_pod("nominated").priority(5).requests(gpu=1).label("role", "a").nominated("n0")
+    nominated = nominated.anti_affinity("rack", {"role": "b"}).created(SECOND).obj()
+    reports = []
+    for engine, _ in engines_with_cycles():
+        engine.apply([event["add"] for event in events[1:]], low, nominated)
+        reports.append(list(map(spelled, engine.run(max_cycles=25))))
+    assert reports[0] == reports[1]
+    assert searches or seed
+
+
+def waiting_with(rule):
+    """A gang with this rule lacks space for 200 s, while short jobs come and go."""
+    waiting = busy.gang("w", 2, 8)
+    for pod in waiting[1:]:
+        pod["metadata"]["labels"] = {"job": "w"}
+        pod["spec"] |= rule
+    return busy.beside_short_jobs(*busy.submitted(0, busy.gang("g", 2, 8), 200), *busy.submitted(1, waiting, 10))
+
+
+@pytest.mark.parametrize("rule", ["rather apart", "together", "rather spread"])
+def test_a_gang_with_a_rule_is_retried_without_space_only_for_the_causes(rule):
+    events = waiting_with(rules("rack", {"job": "w"})[rule])
+    few, many = busy.compared(events, policy="kube", with_messages=True)
+    for_causes, _ = busy.compared(events, policy="kube", causes=True)
+    assert few - busy.SHORT_JOBS <= 4
+    assert busy.SHORT_JOBS + 15 < for_causes <= many
+
+
+def test_an_elastic_gang_whose_pods_have_the_durations_is_not_retried_without_space():
+    job = busy.gang("g", 4, 8, 1)
+    for pod in job[1:]:
+        pod["metadata"]["annotations"] = {DURATION: "200s"}
+    few, many = busy.compared(busy.beside_short_jobs(*busy.added(0, job)), policy="kube", with_messages=True)
+    assert few - busy.SHORT_JOBS <= 4 < many - busy.SHORT_JOBS
+
+
+@pytest.mark.parametrize("changed", ["Namespace", "Pod"])
+def test_a_gang_that_only_a_rule_blocks_starts_when_a_label_changes(changed):
+    namespace, blocker = busy.manifest("v1", "Namespace", "default"), busy.pod("blocker", "", 0, nodeName="n0")
+    del blocker["spec"]["schedulingGroup"]
+    relabelled = deepcopy(namespace if changed == "Namespace" else blocker)
+    namespace["metadata"]["labels"] = blocker["metadata"]["labels"] = {"noisy": "yes"}
+    rule = rules("rack", {"noisy": "yes"})["apart"]
+    rule["affinity"]["podAntiAffinity"][REQUIRED][0]["namespaceSelector"] = {"matchLabels": {"noisy": "yes"}}
+    job = busy.gang("g", 1, 8)
+    job[1]["spec"] |= rule
+    start = [*busy.added(0, [namespace, busy.node("n0", "a"), blocker]), *busy.submitted(1, job, 10)]
+    events = busy.trace([*start, {"t": 100, "update": relabelled}, *busy.added(500, [busy.node("n1", "b")])])
+
+    replay, _ = busy.play(events, policy="kube")
+
+    assert 100 <= next(row["bound"] for row in replay.pods if row["pod"].endswith("g-0")) < 115
