@@ -48,3 +48,28 @@ def test_a_threshold_gets_a_warning(tmp_path, case, warns):
     )
     result = gangsched("bench", "-f", str(tmp_path / "perf.yaml"), case, "--rounds", "1")
     assert (result.exit_code, "threshold is ignored" in result.stderr) == (0, warns)
+
+
+@pytest.mark.parametrize(
+    "expression, expected",
+    [
+        ('eq .text "0"', "true"),
+        ('eq .text "0.0"', "false"),
+        ('eq .text "a" "0"', "true"),
+        ('.text | ne "a b"', "true"),
+        ("eq (Mod .Index 7) .zero", "true"),
+        ("ne .on true", "false"),
+        ('eq .gone ""', "false"),
+        ('ne .gone "all"', "true"),
+    ],
+)
+def test_eq_and_ne_compare_values_as_they_are(expression, expected):
+    assert render("{{" + expression + "}}", "t", VALUES, pytest.fail) == expected
+
+
+@pytest.mark.parametrize(
+    "expression, says", [("eq .text 0", "types"), ("eq .on 1", "types"), ("eq 1", "two"), ("ne 1 2 3", "two")]
+)
+def test_a_bad_comparison_is_refused(expression, says):
+    with pytest.raises(GangschedError, match=says):
+        render("{{" + expression + "}}", "t", VALUES, pytest.fail)
