@@ -25,6 +25,8 @@ def busy(seed, **options):
         queue = "q0" if number < 6 else f"q{dice.randrange(4)}"
         duration = "gangsched.dev/duration", f"{dice.randint(10, 100)}s"
         pods = make_pods(size, name).priority(priority).requests(cpu=dice.randint(1, 8), gpu=dice.randint(1, 2))
+        if options.get("policy") == "volcano":
+            pods = pods.scheduler("volcano")
         if size == 1:
             engine.apply(pods.in_queue(queue).annotation(*duration).obj())
         else:

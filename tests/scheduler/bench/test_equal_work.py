@@ -1,0 +1,64 @@
+"""Each round does the work of the first, and the fixture does that of ``gangsched bench``."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from gangsched.bench.applied import DrivenTrial
+from gangsched.bench.case import Case
+from gangsched.bench.cases import CASES
+from gangsched.bench.fixture import benchmark_engine
+from gangsched.bench.measure import measure
+from gangsched.config.policies import POLICIES
+from tests.scheduler.bench.busy import busy, watching_calls
+from tests.scheduler.bench.test_rounds import Benchmark
+
+FAMILIES = {case.family: case for case in CASES if isinstance(case, Case)}
+
+
+def by_fixture(drive, start):
+    benchmark_engine(Benchmark(), drive, start=start, rounds=2, limit=999)
+
+
+def by_command(drive, start):
+    start.fork()  # as in the fixture
+    measure(SimpleNamespace(name="busy", trial=lambda: DrivenTrial(start.fork(), drive, None)), rounds=2)
+
+
+@pytest.mark.parametrize("policy, run", [*((policy, by_fixture) for policy in POLICIES), ("proportion", by_command)])
+def test_a_later_round_makes_the_calls_of_the_first(policy, run):
+    rounds = []
+
+    def drive(engine):
+        calls = []
+        with watching_calls(lambda frame: calls.append(frame.f_globals.get("__name__", ""))):
+            engine.run_until("1m")
+        rounds.append(sum(module.startswith("gangsched") for module in calls))
+
+    busy(0, policy=policy).fork().run_until("1m")  # other work loads the modules
+    seed = 1 if run is by_fixture else 2  # with equal inputs, one test would fill the caches for the other
+    run(drive, busy(seed, policy=policy))
+    assert rounds[1] == pytest.approx(rounds[0], rel=0.001), rounds
+
+
+@pytest.mark.parametrize("family", FAMILIES)
+def test_the_fixture_runs_the_cycles_of_the_command(family, monkeypatch):
+    case = FAMILIES[family].scaled(32 / FAMILIES[family].sizes.nodes)
+    case = case.sized(case.sizes.with_pods(48))
+    trial, cycles = case.trial(), []
+    carry_out = trial.host.carry_out
+    monkeypatch.setattr(trial.host, "carry_out", lambda decisions: cycles.append(carry_out(decisions)))
+    of_command = trial.run()
+
+    of_fixture = benchmark_engine(Benchmark(), case=case.name, rounds=1, limit=999)
+
+    assert (len(of_fixture.cycle_seconds), of_fixture.bindings) == (len(cycles), of_command.bindings)
+
+
+@pytest.mark.parametrize("options", [{"retry": "backoff"}, {"policy": "kube"}])
+def test_the_users_retry_mode_outranks_that_of_the_case(options):
+    def cycles(**options):
+        outcome = benchmark_engine(Benchmark(), case="TreeBacklog/32Nodes_6x2x4", rounds=1, limit=999, **options)
+        return len(outcome.cycle_seconds)
+
+    assert cycles(**options) > cycles()
