@@ -3,6 +3,7 @@
 import pytest
 
 from gangsched import Engine, replay_trace
+from gangsched.live.recording.annotations import is_value_read
 from gangsched_framework.durations import DURATION
 from gangsched_framework.objects import QUEUE_NAME
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods, make_queue
@@ -116,6 +117,10 @@ def test_a_workloads_guessed_label_is_named_until_it_has_the_annotation():
     engine = ran(queue, workload("a", labels=labels, annotations={QUEUE_NAME: "x"}), policy="drf")
     assert ([job.queue for job in engine.cluster.jobs.values()], engine.warnings) == (["x"], [])
     assert ran(queue, make_pod("p").label("queue", "x").in_queue("default").obj(), policy="drf").warnings == []
+
+
+def test_a_dump_keeps_a_guessed_annotation():
+    assert all(map(is_value_read, ("queue", "queue-name", "gangsched.dev/queue")))
 
 
 def test_guessed_values_are_not_kept_without_limit():

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from gangsched.host.unheeded.statements import MISTYPED_QUEUE_KEYS
+from gangsched.host.unheeded.statements import GUESSED_QUEUE_KEYS, MISTYPED_QUEUE_KEYS
 from gangsched.manifests.kueue.topology import ANNOTATIONS as TOPOLOGY_REQUESTS
 from gangsched.manifests.objects.nodes import is_mark_of_hami
 from gangsched.manifests.reading.marks import is_mark_of_kueue, missing_for
@@ -43,6 +43,7 @@ _READ = {
     *(key for kind in BUILT_IN for key in kind.read_annotations),
     *TOPOLOGY_REQUESTS,
     *MISTYPED_QUEUE_KEYS,
+    *GUESSED_QUEUE_KEYS,
 }
 _OF_DEVICE_SHARING = ("volcano.sh/vgpu", "volcano.sh/gpu", "huawei.com/")
 """The keys that make an answer name Volcano's plugin deviceshare."""

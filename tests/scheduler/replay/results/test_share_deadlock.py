@@ -91,10 +91,17 @@ def test_a_job_of_a_closed_queue_is_not_named():
 
 
 @on_both_paths
-@pytest.mark.parametrize("until, named", [("30m", None), ("2h", "a and 1 other job")])
-def test_nothing_is_named_while_a_job_will_still_end(until, named, full_engine):
+@pytest.mark.parametrize("until", ["30m", "2h"])
+def test_a_deadlock_is_named_even_while_another_job_runs(until, full_engine):
     jobs = [gang("small", "vision", 1, 1), *RIVALS]
-    assert played(jobs, until=until, full_engine=full_engine) == (named, 1)
+    assert played(jobs, until=until, full_engine=full_engine) == ("a and 1 other job", 1)
+
+
+@on_both_paths
+def test_a_cut_replay_names_no_job_that_will_start(full_engine):
+    jobs = [gang("first", "speech", 3), gang("second", "speech", 3), gang("a", "vision")]
+    assert played(jobs, until="30m", full_engine=full_engine) == (None, 1)
+    assert played(jobs, full_engine=full_engine) == (None, 3)
 
 
 def tree(queue):
