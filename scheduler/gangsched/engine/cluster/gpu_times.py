@@ -78,6 +78,8 @@ class GpuTimes:
 
     def forget_job(self, obj: Pod | Group) -> None:
         """Drop the record under the name of this pod or group, unless an applied workload still owns both."""
+        if not self._records:  # every new pod comes here, and its key takes time to build
+            return
         job = obj.entity_key if isinstance(obj, Pod) else obj.key
         if job in self._records and not (self._records[job][2] and obj.workload):
             del self._records[job]

@@ -159,7 +159,7 @@ def flat(sources: Iterable[Any], call: str = "apply") -> list[Source]:
     given = list(sources)
     if len(given) == 1 and given[0] is None:
         raise _not_a_source(call, None)
-    return list(map(_as_source, leaves(given)))
+    return [each if isinstance(each, ClusterObject) else _as_source(each) for each in leaves(given)]
 
 
 def _as_source(given: Any) -> Any:
