@@ -153,4 +153,5 @@ def test_a_quota_that_overrides_a_weight_is_named():
     assert "state each share in spec.deserved" in only_warning(engine)
     for of_a, of_b in ((1, 1), (2, 2), (3, 1)):
         engine = ran(busy(a.weight(of_a).deserved(cpu=18), b.weight(of_b).deserved(cpu=6)), **options)
+        engine.apply(make_pod("stray").obj())
         assert (held(engine, "a"), engine.warnings) == (18, [])

@@ -121,6 +121,50 @@ def test_pods_may_come_before_their_group_and_go_after_it(call, policy, caplog):
     assert (caplog.messages, engine.warnings) == ([], [])
 
 
+@pytest.mark.parametrize("copy", [lambda engine: engine, Engine.fork])
+def test_the_time_within_run_does_not_count_against_a_missing_group(copy, caplog):
+    engine = given(make_pod("large").requests(gpu=16).obj())
+    engine.run()
+    engine = copy(engine)
+    for pod in members("train", 3).obj():
+        engine.apply(pod)
+        engine.run()
+    assert engine.now > 600 * 10**9
+    assert caplog.messages == []
+    engine.advance("1m")
+    engine.run()
+    assert len(caplog.messages) == 1
+
+
+def test_the_minute_begins_with_the_edit(caplog):
+    engine, (group, *pods) = given(gang("train", 2), finish_by_duration=True), gang("train", 3)
+    engine.run_until("10m", lambda: engine.apply(group))
+    engine.apply(pods[-1])
+    engine.run()
+    assert (caplog.messages, len(engine.cluster.pods)) == ([], 0)
+
+
+def test_a_job_does_not_inherit_the_wait_of_its_namesake(caplog):
+    engine = given()
+    for _ in range(60):
+        for each in (PODS.obj(), GROUP.obj()):
+            engine.apply(each)
+            engine.run_ready()
+        engine.advance("1h")
+        engine.delete("podgroup/train")
+    assert caplog.messages == []
+
+
+@pytest.mark.parametrize("minimum, left", [(4, 2), (2, 0)])
+def test_a_last_wave_that_is_too_small_is_named_unless_the_minimum_is_lowered(minimum, left):
+    spec = {"parallelism": 4, "completions": 6, "scheduling": {"schedulingPolicy": {"gang": {"minCount": minimum}}}}
+    job = manifest("batch/v1", "Job", {**spec, "template": template("1h")})
+    engine = given(job, finish_by_duration=True)
+    for texts in (after_run(engine), replay_trace([job], [NODE], quiet=True).summary.get("warnings", [])):
+        assert sum("lower the minimum of their PodGroup to 2" in text for text in texts) == bool(left)
+    assert len(engine.cluster.pods) == left
+
+
 def test_the_pods_of_a_deleted_group_are_named_but_not_logged(caplog):
     engine = given(GROUP.obj(), PODS.obj())
     engine.run()
