@@ -32,9 +32,9 @@ def is_tree(root: str | None) -> bool:
 
 
 def is_daemon(job: Row) -> bool:
-    """Whether the row of a whole job is that of a DaemonSet's pod."""
+    """Whether the row of a whole job is that of a DaemonSet's pod or a static pod."""
     workload = job.get("job_workload") or job.get("workload")  # the first is ours if the trace has the second
-    return str(workload).startswith("daemonset/") and str(job["job"]).startswith("pod/")
+    return str(workload).startswith(("daemonset/", "node/")) and str(job["job"]).startswith("pod/")
 
 
 def without_daemons(whole_jobs: list[Row], summary: Row) -> tuple[list[Row], Row]:
