@@ -48,7 +48,8 @@ class Job:
                 leaves = [make_pod_group(f"{name}-{leaf}").min_count(2).parent(name).obj() for leaf in "ab"]
                 self.groups = [top.annotation(DURATION, duration).obj(), *leaves]
             pods = (make_pod(f"{leaf.name}-{at}").in_group(leaf.name) for leaf in leaves for at in range(size))
-            self.pods = [pod.requests(gpu=1).obj() for pod in pods]
+            copy = random.choice([{}, {DURATION: duration}])
+            self.pods = [evolve(pod.requests(gpu=1).obj(), annotations=copy) for pod in pods]
         self.root = (self.groups or self.pods)[0]
         engine.apply(random.choice([self.groups + self.pods, self.pods + self.groups[::-1]]))
 
@@ -56,7 +57,10 @@ class Job:
         return self.root is not None and engine.core.known(self.root) is not None
 
     def edit(self, engine, random):
-        engine.apply(evolve(engine.core.known(self.root), annotations={DURATION: f"{random.randint(20, 200)}s"}))
+        annotations = {DURATION: f"{random.randint(20, 200)}s"}
+        copies = [pod for pod in self.pods if self.groups and pod.annotations]
+        edited = random.choice([[self.root], [self.root, *copies], [*copies, self.root]])
+        engine.apply([evolve(obj, annotations=annotations) for obj in map(engine.core.known, edited) if obj])
 
     def lose(self, engine, random):
         if running := [pod for pod in self.pods if (engine.core.known(pod) or pod).node_name]:

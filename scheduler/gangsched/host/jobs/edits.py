@@ -1,6 +1,7 @@
 """Decides what a pod or group means for the job that already has its name.
 
 - ``begins_new_job`` and ``is_submitted_in_full`` say whether it begins a new job.
+- ``jobs_replaced_whole`` says which jobs a request ends by replacing their roots and all their pods.
 - ``lost_pod_replaced_by`` says which lost pod it replaces.
 - ``Durations`` says which duration applies.
 
@@ -10,7 +11,7 @@ figures.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, TypeVar
 
 from attrs import evolve
@@ -20,9 +21,10 @@ from gangsched.host.jobs.submitted_job import Member, SubmittedJob
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.workloads.keys import key_of, workload_key
 from gangsched_framework.durations import DURATION, FOREVER, duration_of, go_duration
-from gangsched_framework.objects import Group, Pod, PodGroup
+from gangsched_framework.objects import EntityKey, Group, Pod, PodGroup
 
 if TYPE_CHECKING:
+    from gangsched.host.jobs.job_records import JobRecords
     from gangsched.host.time.clock import Clock
 
 _Timed = TypeVar("_Timed", bound=Pod | Group)
@@ -37,6 +39,32 @@ def begins_new_job(namesake: Member, group: Group) -> bool:
         return False
     is_created_again = namesake.is_deleted or namesake.group.uid != group.uid
     return is_created_again and (isinstance(group, PodGroup) or not namesake.job.pods)
+
+
+def jobs_replaced_whole(leaving: Iterable[Pod | Group], records: JobRecords) -> list[Pod | Group]:
+    """Of the objects that one request replaces or deletes, return those of each job that keeps neither root nor pod.
+
+    The caller deletes them first, in this order. If each left only when its namesake came, the old job would never be
+    empty, and would pass its progress and its duration to the new one.
+    """
+    pods: dict[str, Pod] = {}
+    groups: dict[str, Group] = {}
+    for obj in leaving:
+        if isinstance(obj, Pod):
+            pods[obj.key] = obj
+        else:
+            groups[obj.key] = obj
+    ended: list[Pod | Group] = []
+    for group in groups.values():
+        root = records.member(group.key)
+        if root is None or root.parent is not None:
+            continue
+        members = list(root.walk())
+        pod_keys = [key for member in members for key in member.pods]
+        if pods.keys() >= set(pod_keys):
+            ended += [pods[key] for key in pod_keys]
+            ended += [groups[member.key] for member in reversed(members) if member.key in groups]
+    return ended
 
 
 def is_submitted_in_full(member: Member) -> bool:
@@ -67,6 +95,8 @@ class Durations:
 
     def __init__(self, clock: Clock, context: Context, runs: Callable[[Group], bool]) -> None:
         self._clock, self._context, self._runs = clock, context, runs
+        self.copied: dict[EntityKey, int] = {}
+        """The earlier duration of each root that the current request has edited, if some of its pods had a copy."""
 
     def of_pod(self, pod: Pod) -> int:
         """Return the whole duration of a known pod. If the pod has resumed, its annotation has only the time left."""
@@ -88,6 +118,10 @@ class Durations:
             return pod
         if (known.node_name and pod.node_name) or self._clock.keeps_progress(work):
             return self._keeping(pod, duration)
+        is_copy = work is not None and work.root is not None and duration != FOREVER
+        job_runs = work is not None and (bool(work.running) or work.began is not None)
+        if is_copy and job_runs and pod.group_key == known.group_key:  # a timer of its own would split the job
+            return self._keeping(pod, duration)
         return pod
 
     def edited_root(self, root: Member, group: Group) -> Group:
@@ -105,16 +139,67 @@ class Durations:
             return self._keeping(group, duration)
         return group
 
+    def note_copies(self, root: Group, pods: Iterable[Pod]) -> None:
+        """Call this before the clock gives a job a new duration. The same request may still edit the job's pods."""
+        work = self._clock.work_of_job(root.key)
+        if work is not None and work.duration in map(self.of_pod, pods):
+            self.copied.setdefault(root.key, work.duration)
+
+    def root_following(self, root: Member, pod: Pod) -> Group | None:
+        """Return the root with the pod's new duration, if every pod of the waiting job now states that one.
+
+        So the job still runs as a whole after a program has edited its objects in one request each.
+        """
+        stated = duration_of(pod)
+        if root.group is None or root.is_deleted or root.job.running or self._clock.runs_as_a_whole(root.key):
+            return None
+        of_pods = {duration_of(each) for member in root.walk() for each in member.pods.values()}
+        return _with_duration(root.group, stated) if of_pods == {stated} else None
+
+    def take_overruled_roots(self, records: JobRecords) -> Iterator[Group]:
+        """Yield, with its earlier duration, each edited root whose pods still state that one at the request's end.
+
+        The pods' durations apply. On timers of their own they would end at the same time, but a spare pod would then
+        wait for ever. So they get those only if the job has no spare pod, and its other pods are to run for longer.
+        """
+        copied, self.copied = self.copied, {}
+        for key, earlier in copied.items():
+            root = records.member(key)
+            if root is None or root.group is None or root.is_deleted:
+                continue
+            stated = duration_of(root.group)
+            of_pods = {self.of_pod(pod) for member in root.walk() for pod in member.pods.values()}
+            if earlier not in of_pods or stated in (earlier, FOREVER):
+                continue
+            self._warn(
+                root.group,
+                f"annotation {DURATION} on pods too",
+                f"its pods still state the earlier {DURATION}, and the pods' own durations apply; "
+                "to change it, update the group and its pods together",
+            )
+            outlasts_copies = stated > earlier and not of_pods.isdisjoint((stated, FOREVER))
+            if not outlasts_copies or _has_spare_parts(root):
+                yield _with_duration(root.group, earlier)
+
     def _keeping(self, obj: _Timed, duration: int) -> _Timed:
         if duration_of(obj) != FOREVER:
-            name = workload_key(obj) or key_of(type(obj).__name__, obj.namespace, obj.name)
-            self._context.where, self._context.label = "", printable(name)
-            self._context.warn_once(
+            self._warn(
+                obj,
                 f"annotation {DURATION} after the start",
                 f"a new {DURATION} has no effect on a job that runs already or has saved progress; "
                 "to change it, delete the job and submit it again",
             )
         return _with_duration(obj, duration)
+
+    def _warn(self, obj: Pod | Group, subject: str, message: str) -> None:
+        name = workload_key(obj) or key_of(type(obj).__name__, obj.namespace, obj.name)
+        self._context.where, self._context.label = "", printable(name)
+        self._context.warn_once(subject, message)
+
+
+def _has_spare_parts(root: Member) -> bool:
+    """Return whether some group of the job has more pods or children than its minimum."""
+    return any(each.group is None or len(each.pods) + len(each.children) > each.group.required for each in root.walk())
 
 
 def _with_duration(obj: _Timed, duration: int) -> _Timed:

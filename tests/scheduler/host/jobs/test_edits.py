@@ -74,6 +74,47 @@ def test_an_edit_without_a_duration_keeps_it_for_later_pods_too():
     assert (end(engine), is_warned(engine)) == (110, False)
 
 
+def copying(seconds, size=3):
+    """A gang whose pods copy its duration. The node has room for two of them."""
+    pods = (make_pod(f"job-{at}").in_group("job").requests(cpu=4) for at in range(size))
+    return [gang(seconds)[0], *(timed(pod, seconds) for pod in pods)]
+
+
+def test_a_spare_pod_keeps_its_copy_of_a_running_jobs_duration():
+    engine = at_10(NODE, copying(100))
+    engine.apply(evolve(engine.core.known(obj), annotations=obj.annotations) for obj in copying(300))
+    assert (end(engine), is_warned(engine)) == (pytest.approx(100 * 3 / 2), True)
+
+
+@pytest.mark.parametrize("size", [2, 3])
+@pytest.mark.parametrize("seconds", [30, 300])
+def test_copies_overrule_an_edit_of_the_group_alone(seconds, size):
+    engine = at_10(copying(100, size))
+    engine.apply(gang(seconds)[0], NODE)
+    assert "the pods' own durations apply" in str(list(engine.warnings))
+    assert end(engine.fork()) == 10 + 100 * size / 2
+    engine.apply(copying(seconds, size))
+    assert end(engine) == 10 + seconds * size / 2
+
+
+@pytest.mark.parametrize(("seconds", "expected"), [(30, 110), (300, 310)])
+def test_a_rigid_gang_with_one_copy_ends_with_its_longest_pod(seconds, expected):
+    engine = at_10(copying(100, size=1), gang(100)[2])
+    engine.apply(gang(seconds)[0], NODE)
+    assert end(engine) == expected
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_waiting_job_and_its_copies_may_be_edited_in_any_order(order):
+    together, one_by_one = at_10(copying(100)), at_10(copying(100))
+    edits = [*copying(30)[::order], NODE]
+    together.apply(edits)
+    for obj in edits:
+        one_by_one.apply(obj)
+    assert end(together) == end(one_by_one) == 10 + 30 * 3 / 2
+    assert "own durations" not in str(list(together.warnings))
+
+
 def test_a_new_group_over_running_pods_keeps_their_progress():
     engine = at_10(NODE, gang(100))
     engine.apply(evolve(gang(30)[0], uid="another"))

@@ -59,6 +59,21 @@ def test_each_run_is_a_job(job, order):
         assert cells(table, "created", "completion") == [(0, 100), (200, 30), (400, 50)]
 
 
+@pytest.mark.parametrize("job", [gang, tree])
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize("policy", ["fifo", "srtf"])
+def test_an_update_of_all_uids_begins_a_job_that_inherits_nothing(job, order, policy):
+    def with_uids(duration):
+        objects = job(duration)
+        for obj in objects:
+            obj["metadata"]["uid"] = f"{obj['metadata']['name']}-{duration}"
+        return objects
+
+    replay = played(add(0, with_uids("100s")), update(50, with_uids("30s")[::order]), policy=policy)
+    assert cells(replay.whole_jobs, "duration", "completion") == [(100, None), (30, 30)]
+    assert cells(replay.whole_jobs, "outcome", "delay") == [("deleted", 0), ("succeeded", 0)]
+
+
 def test_a_late_edit_is_no_second_run():
     replay = played(add(0, gang("100s")), at={200: [group("job", 3), pod("c", "9", "job")]})
     assert replay.whole_jobs == played(add(0, gang("100s"))).whole_jobs
