@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Mapping
+from itertools import filterfalse
 from typing import Any, NamedTuple
 
 from gangsched_framework.runtime.in_tree import is_in_tree_class
@@ -75,7 +76,7 @@ def judge_has(judge: object, method: str) -> bool:
 
 
 def _override_of(cls: type[Any], name: str) -> Override | None:
-    """Find a method that the shortcut stands for, and that a class before the shortcut's own in the MRO defines."""
+    """Find a method that the shortcut stands for, and that another class overrides or adds."""
     shortcut, classes = _SHORTCUTS[name], cls.__mro__
     base = next((each for each in classes if name in vars(each)), None)
     if base is None or not (shortcut.of_any_class or is_in_tree_class(base)):
@@ -87,6 +88,12 @@ def _override_of(cls: type[Any], name: str) -> Override | None:
             continue
         for method in shortcut.stands_for:
             if method in vars(subclass) and vars(subclass)[method] is not getattr(base, method, None):
+                return Override(base.__name__, method)
+    # A mixin after the base may add a method. A base with none of them is itself a mixin, written for the others.
+    lacking = [method for method in shortcut.stands_for if not hasattr(base, method)]
+    if len(lacking) < len(shortcut.stands_for):
+        for mixin in filterfalse(is_in_tree_class, classes[classes.index(base) :]):
+            for method in filter(vars(mixin).__contains__, lacking):
                 return Override(base.__name__, method)
     return None
 

@@ -11,6 +11,7 @@ from gangsched_framework.api import Columns, unschedulable
 from gangsched_framework.runtime.shortcuts import lost_shortcuts, safe_attributes
 from gangsched_framework.testing import check_declarations, make_node, make_pod, make_pod_group, make_pods
 from gangsched_plugins.default_binder import DefaultBinder
+from gangsched_plugins.node_unschedulable import NodeUnschedulable
 from gangsched_plugins.scheduling_gates import SchedulingGates
 
 NODES = [make_node(name).capacity(cpu=8, pods=9).obj() for name in "ab"]
@@ -123,3 +124,17 @@ def test_a_helper_named_applies_to_gets_a_warning(method, is_doubted, is_instanc
     plugin = type("Mine", (Fast,), {"applies_to": method})
     warnings = ran(plugin() if is_instance else plugin).warnings
     assert ["applies_to(namespace)" in text for text in warnings] == [True] * is_doubted
+
+
+def test_a_mixin_after_a_fast_base_class_is_asked():
+    class PrefersLast:
+        def score(self, state, pod, node):
+            return 100 * (node.name == "n1")
+
+    class Both(NodeUnschedulable, PrefersLast):
+        name = "Both"
+
+    engine = Engine(plugins=[Both])
+    engine.apply([make_node(name).capacity(pods=9).obj() for name in ("n0", "n1")], make_pod("p").obj())
+    engine.run()
+    assert engine.bindings == {"default/p": "n1"}
