@@ -36,3 +36,18 @@ def test_a_credential_is_dropped_wherever_the_kind_keeps_it(spec):
 def test_sizes_and_selectors_beside_containers_stay(volumes):
     spec = {"containers": [CONTAINER], "nodeSelector": {"env": "prod"}, "numEnvs": 8, "volumes": volumes}
     assert dumped(spec) == spec
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        {"extraVolumes": [{"csi": {"volumeAttributes": {"login": "hunter2"}}}]},
+        {"volumes": {"data": {"flexVolume": {"options": {"login": "hunter2"}}}}},
+        {"commands": ["login hunter2"], "cmd": "login hunter2", "extraArgs": ["hunter2"]},
+        {"customLivenessProbe": {"httpGet": {"path": "/hunter2"}}},
+        {"preStop": {"httpGet": {"httpHeaders": [{"name": "a", "value": "hunter2"}]}}},
+    ],
+)
+def test_volumes_commands_and_probes_under_other_usual_names_are_dropped(spec):
+    manifest = {"apiVersion": "example.com/v1", "kind": "Server", "metadata": {"name": "s"}, "spec": spec}
+    assert "hunter2" not in str(redacted(manifest))

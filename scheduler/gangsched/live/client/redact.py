@@ -121,7 +121,7 @@ COMMANDS = {
     *("command", "args", "arguments", "javaOptions", "hadoopConf", "redisPassword"),
     *("entrypoint", "serveConfigV2", "rayStartParams", "storageUri"),
 }
-_PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
+_PROBES_AND_COMMANDS = re.compile("(liveness|readiness|startup)Probe$|^(httpHeaders|commands|cmd|extraArgs)$", re.I)
 _WORD = re.compile("[A-Z]+s?(?![a-z])|[A-Z]?[a-z]+")
 """A word of a field's name, in camelCase, snake_case, kebab-case or capitals."""
 _ENVIRONMENT = re.compile(
@@ -192,6 +192,7 @@ def _redact_users_spec(value: object) -> None:
     elif isinstance(value, dict):
         _redact_metadata(value)
         _redact_volumes(value.get("volumes"))
+        _redact_volume_attributes(value)  # a volume may stand under any name, such as extraVolumes
         of_pod: Collection[str] = ()
         if is_pod_spec(value):  # an operator may put fields of its own beside those of the pod
             _redact_containers(value)
@@ -203,7 +204,8 @@ def _redact_users_spec(value: object) -> None:
 
 def _redact_users_field(holder: Manifest, name: str) -> None:
     value = holder[name]
-    if name in COMMANDS or name in _PROBES or holds_environment(name, value):
+    runs_something = name in COMMANDS or (_PROBES_AND_COMMANDS.search(name) and not has_pods(value))
+    if runs_something or holds_environment(name, value):
         del holder[name]
     elif _names_environment(name) and has_pods(value):
         holder[name] = _only_roles(value)
@@ -233,6 +235,10 @@ def _redact_volumes(volumes: object) -> None:
         return
     for volume in (each for each in volumes if isinstance(each, dict)):
         volume.pop("gitRepo", None)
-        for source, attributes in (("csi", "volumeAttributes"), ("flexVolume", "options")):
-            if isinstance(volume.get(source), dict):
-                volume[source].pop(attributes, None)
+        _redact_volume_attributes(volume)
+
+
+def _redact_volume_attributes(volume: Manifest) -> None:
+    for source, attributes in (("csi", "volumeAttributes"), ("flexVolume", "options")):
+        if isinstance(volume.get(source), dict):
+            volume[source].pop(attributes, None)
