@@ -33,9 +33,11 @@ class Job:
         return f"{name}-{self.uses}" if self.renames else name
 
     def submit(self, engine, random):
-        if self.root is not None and (self.exists(engine) or random.random() < 0.3):
+        has_new_uids = self.exists(engine) and random.random() < 0.5
+        is_deleted = self.root is not None and (self.exists(engine) or random.random() < 0.3)
+        if is_deleted and (self.renames or not has_new_uids):  # new uids displace the objects of the same names
             engine.delete(*self.pods, *reversed(self.groups))
-        name, size = self.name_like(self.stem), random.randint(2, 3)
+        name, size = self.name_like(self.stem), 3 if has_new_uids else random.randint(2, 3)
         duration = f"{random.randint(20, 200)}s"
         if self.stem == "pod":
             self.pods = [make_pod(name).requests(gpu=size).annotation(DURATION, duration).obj()]
@@ -50,6 +52,9 @@ class Job:
             pods = (make_pod(f"{leaf.name}-{at}").in_group(leaf.name) for leaf in leaves for at in range(size))
             copy = random.choice([{}, {DURATION: duration}])
             self.pods = [evolve(pod.requests(gpu=1).obj(), annotations=copy) for pod in pods]
+        if has_new_uids:
+            self.groups = [evolve(group, uid=f"{group.uid}0{self.uses}") for group in self.groups]
+            self.pods = [evolve(pod, uid=f"{pod.uid}0{self.uses}") for pod in self.pods]
         self.root = (self.groups or self.pods)[0]
         engine.apply(random.choice([self.groups + self.pods, self.pods + self.groups[::-1]]))
 

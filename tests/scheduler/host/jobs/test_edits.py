@@ -121,6 +121,15 @@ def test_a_new_group_over_running_pods_keeps_their_progress():
     assert end(engine) == 30
 
 
+@pytest.mark.parametrize("job", [gang, tree])
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize("manifests", [[], [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "x"}}]])
+def test_a_job_whose_uids_are_all_new_inherits_nothing(job, order, manifests):
+    engine = at_10(NODE, job(100), policy="srtf")
+    engine.apply([evolve(obj, uid=f"{obj.uid}2") for obj in job(30)[::order]], manifests)
+    assert (end(engine), is_warned(engine)) == (40, False)
+
+
 def test_a_rebuilt_pod_starts_again_with_its_new_duration():
     engine = at_10(NODE, lone(100))
     engine.apply(lone(30))
