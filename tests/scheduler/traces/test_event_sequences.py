@@ -5,7 +5,7 @@ from collections import UserList, deque
 import pytest
 from sortedcontainers import SortedKeyList
 
-from gangsched import make_pod, replay_trace
+from gangsched import make_pod, replay_trace, to_manifest
 
 CONTAINERS = {
     "deque": deque,
@@ -27,3 +27,10 @@ def test_a_sequence_replays_as_a_list_does_and_keeps_its_items(container, items)
     replay = replay_trace(given, "1x8gpu", policy="fifo", quiet=True)
     assert [row["bound"] for row in replay.pods] == [0, 60]
     assert list(given) == ITEMS[items]
+
+
+@pytest.mark.parametrize("items", [PODS, [PODS], list(map(to_manifest, PODS))])
+@pytest.mark.parametrize("container", ["deque", "user-list", "values"])
+def test_objects_and_manifests_may_be_in_any_sequence(container, items):
+    replay = replay_trace(CONTAINERS[container](items), "1x8gpu", policy="fifo", quiet=True)
+    assert [row["bound"] for row in replay.pods] == [0, 60]

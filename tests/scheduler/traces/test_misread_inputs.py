@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from gangsched import replay_trace, to_manifest
+from gangsched_framework.errors import InputError
 from gangsched_framework.testing import make_node, make_queue
 from tests.scheduler.why.manifests import job, obj, template
 
@@ -38,6 +39,27 @@ def test_a_job_that_never_started_delays_no_other(start, duration):
     assert {each["name"]: each["wait"] for each in jobs} == {"train": 0, "planned": 0}
 
 
+def test_an_empty_wait_counts_as_an_empty_start():
+    jobs, _ = replayed("name,submit,wait,duration,gpus", "brief,0,0,0,8", "cancelled,1,,0,16", "planned,2,,60,8")
+    assert [each["name"] for each in jobs] == ["brief", "planned"]
+
+
+@pytest.mark.parametrize("order", [list, reversed])
+@pytest.mark.parametrize("column", ["start", "wait"])
+def test_a_job_with_roles_is_left_out_only_if_none_of_them_started(column, order):
+    header, cancelled = f"name,role,submit,{column},duration,gpus", ["a,main,5,,0,1", "a,worker,5,,,4"]
+    jobs, _ = replayed(header, *order(["a,main,0,0,100,1", "a,worker,0,,0,4", *cancelled]))
+    filled, _ = replayed(header, *order(["a,main,0,0,100,1", "a,worker,0,0,0,4"]))
+    assert [(each["gpus"], each["finished"]) for each in jobs] == [(each["gpus"], 100) for each in filled]
+
+
+def test_a_role_of_a_started_job_needs_a_duration():
+    table = "name,role,submit,start,duration,gpus", "a,main,0,0,100,1", "a,worker,0,,,4", "b,main,1,1,100,1"
+    with pytest.raises(InputError, match="a duration"):
+        replayed(*table)
+    assert "job-000003" in str(replayed(*table, lenient=True)[0][1])
+
+
 @pytest.mark.parametrize(("column", "cell"), [("start", "0"), ("start", "soon"), ("remark", "")])
 def test_a_job_of_no_length_stays_unless_its_start_is_empty(column, cell):
     jobs, _ = replayed(f"submit,{column},duration,gpus", f"0,{cell},0,1")
@@ -46,7 +68,16 @@ def test_a_job_of_no_length_stays_unless_its_start_is_empty(column, cell):
 
 @pytest.mark.parametrize(
     ("name", "seconds"),
-    [("DurationInMinutes", 120), ("RUNMINUTES", 120), ("duration_minute", 120), ("hours_run", 7200), ("TookMs", 0.002)],
+    [
+        ("DurationInMinutes", 120),
+        ("RUNMINUTES", 120),
+        ("duration_minute", 120),
+        ("hours_run", 7200),
+        ("TookMs", 0.002),
+        ("ms_elapsed", 0.002),
+        ("duration_ms_total", 0.002),
+        ("runmins", 120),
+    ],
 )
 def test_the_advice_on_a_unit_in_a_name_sets_that_unit(name, seconds):
     table = f"submit,{name},gpus", "0,2,1"
@@ -98,6 +129,13 @@ def test_a_date_and_a_time_are_joined_under_the_advised_names(pair, midnight):
     advised = warning.partition("name the columns ")[2].replace(" and ", ",")
     jobs, warnings = replayed(f"{advised},duration,gpus", *rows)
     assert ([each["created"] for each in jobs], warnings) == ([0, 25 * 3600], [])
+
+
+def test_numbered_hours_must_become_times():
+    _, (warning,) = replayed("submit_date,hour,duration,gpus", "2026-01-05,9,60,1", "2026-01-05,15,60,1")
+    assert "write the hours as times such as 09:00:00" in warning
+    jobs, _ = replayed("submit_date,submit_time,duration,gpus", "2026-01-05,09:00:00,60,1", "2026-01-05,15:00:00,60,1")
+    assert jobs[1]["created"] == 6 * 3600
 
 
 def test_numbered_days_must_become_dates():

@@ -15,12 +15,12 @@ from gangsched.traces.tables.jobs import Job
 from gangsched.traces.times import DAY
 
 _SPELLINGS = {
-    "ns": r"nanos|\bnsec|\bns$",
+    "ns": r"nanos|\bnsec|\bns\b",
     "us": r"micros(ec|\b)|\busec|\bus$",
-    "ms": r"milli(s|\b)|\bmsec|\bms$",
+    "ms": r"milli(s|\b)|\bmsec|\bms\b",
     "s": r"second|\b(s|secs?)\b",
-    "min": r"minutes?\b|\bmins\b|\bmin$",  # elsewhere, min is a minimum
-    "h": r"hours?\b|\bhrs?\b|\bh$",
+    "min": r"minutes?\b|(?<!\bad)mins\b|\bmin$",  # elsewhere, min is a minimum
+    "h": r"hours?\b|hrs\b|\bhr\b|\bh$",
     "d": r"days\b|\bday\b",
 }
 """How the words of a name may spell each unit. The first match counts, so ``seconds_in_day`` is in seconds."""
@@ -51,18 +51,19 @@ def about_split_arrivals(jobs: Sequence[Job], submit: str, first_cell: str, extr
     """
     if is_time_of_day(first_cell) and jobs[-1].submit < DAY:
         when, is_other_half = "on one day", is_whole_day
+        numbered, rewriting = "day", "write the days as dates, and "  # a spreadsheet may save a date as a number
     elif is_whole_day(first_cell) and all(job.submit % DAY == 0 for job in jobs):
         when, is_other_half = "at midnight", is_time_of_day
+        numbered, rewriting = "hour", "write the hours as times such as 09:00:00, and "
     else:
         return
     for position, name in enumerate(extras):
         if normal(name) not in _NAMES_OF_HALVES and not sounds_like(name, "submit"):
             continue
         cells = {job.extra[position] for job in jobs if not is_missing(job.extra[position])}
-        # A spreadsheet may save a date as the number of its day.
-        numbers_days = is_time_of_day(first_cell) and normal(name) == "day" and all(map(str.isdigit, cells))
-        if len(cells) > 1 and (numbers_days or all(map(is_other_half, cells))):
-            first_step = "write the days as dates, and " if numbers_days else ""
+        has_numbers = normal(name) in (numbered, f"submit{numbered}") and all(map(str.isdigit, cells))
+        if len(cells) > 1 and (has_numbers or all(map(is_other_half, cells))):
+            first_step = rewriting if has_numbers else ""
             yield (
                 f"all jobs arrive {when}, because the column {printable(submit)} is read without {printable(name)}; "
                 f"if they belong together, {first_step}name the columns submit_date and submit_time"
