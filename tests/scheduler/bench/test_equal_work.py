@@ -6,10 +6,11 @@ import pytest
 
 from gangsched.bench.applied import DrivenTrial
 from gangsched.bench.case import Case
-from gangsched.bench.cases import CASES
+from gangsched.bench.cases import CASES, find
 from gangsched.bench.fixture import benchmark_engine
 from gangsched.bench.measure import measure
 from gangsched.config.policies import POLICIES
+from gangsched_framework.status import error
 from tests.scheduler.bench.busy import busy, watching_calls
 from tests.scheduler.bench.test_rounds import Benchmark
 
@@ -44,7 +45,17 @@ def test_a_later_round_makes_the_calls_of_the_first(policy, run):
 @pytest.mark.parametrize("family", FAMILIES)
 def test_the_fixture_runs_the_cycles_of_the_command(family, monkeypatch):
     case = FAMILIES[family].scaled(32 / FAMILIES[family].sizes.nodes)
-    case = case.sized(case.sizes.with_pods(48))
+    assert_equal_cycles(case.sized(case.sizes.with_pods(48)), monkeypatch)
+
+
+@pytest.mark.parametrize(
+    "name", ["MixedShapes/5Nodes_200Pods", "UnlikeGangsInRacks/64Nodes_40x4", "PreemptionBasic/8Nodes_10Pods"]
+)
+def test_the_cycles_are_also_equal_if_some_pods_do_not_fit(name, monkeypatch):
+    assert_equal_cycles(*find([name]), monkeypatch)
+
+
+def assert_equal_cycles(case, monkeypatch):
     trial, cycles = case.trial(), []
     carry_out = trial.host.carry_out
     monkeypatch.setattr(trial.host, "carry_out", lambda decisions: cycles.append(carry_out(decisions)))
@@ -62,3 +73,25 @@ def test_the_users_retry_mode_outranks_that_of_the_case(options):
         return len(outcome.cycle_seconds)
 
     assert cycles(**options) > cycles()
+
+
+def test_the_command_gives_up_on_preemptors_that_fit_nowhere():
+    [case] = find(["PreemptionBasic/8Nodes_10Pods"])
+    outcome = case.trial().run(limit=30)
+    assert (outcome.complete, len(outcome.bindings)) == (True, 8)
+
+
+@pytest.mark.parametrize("family", ["SchedulingBasic", "Unschedulable"])
+def test_the_fixture_waits_for_the_retries_that_a_plugin_needs(family):
+    tried = set()
+
+    class FailsOnce:
+        def unreserve(self, state, pod, node_name): ...
+
+        def reserve(self, state, pod, node_name):
+            is_first = not tried
+            tried.add(pod.key)
+            return error("not yet") if is_first else None
+
+    outcome = benchmark_engine(Benchmark(), case=f"{family}/8Nodes_4Pods", plugins=[FailsOnce], rounds=1, limit=999)
+    assert len(outcome.bindings) == 4
