@@ -125,10 +125,11 @@ class Waker:
 
     def _tree_of(self, subject: EventObject) -> EntityKey | None:
         """Root of the tree that an object belongs to."""
+        if isinstance(subject, Pod):  # the usual case comes first, because Stored is a long union
+            return None if subject.group_key is None else self.forest.root(subject.group_key)
         if subject is None or isinstance(subject, (Node, Stored)):
             return None
-        key = subject.group_key if isinstance(subject, Pod) else subject.key
-        return self.forest.root(key) if key is not None else None
+        return self.forest.root(subject.key)
 
     def flush_leftovers(self) -> None:
         """Requeue the entities that were parked longer than the timeout, in case a hint missed their event."""

@@ -22,9 +22,9 @@ def empty_shared_caches() -> None:
     since it holds something that a process sets up once, like an import.
     """
     for name, module in list(sys.modules.items()):
-        if module is None or name.partition(".")[0] not in OUR_PACKAGES:
+        if name.partition(".")[0] not in OUR_PACKAGES:
             continue
-        for value in vars(module).values():
+        for value in getattr(module, "__dict__", {}).values():  # None stands for a blocked import
             if isinstance(value, _CachedFunction) and value.__module__ not in _KEPT_MODULES:
                 if value.cache_info().maxsize is not None:
                     value.cache_clear()
