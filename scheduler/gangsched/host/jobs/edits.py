@@ -128,6 +128,8 @@ class Durations:
         """Return ``group``, which takes the name of a job's ``root``, with the duration that applies."""
         assert root.group is not None
         duration, stated = self.of_root(root.group), duration_of(group)
+        if stated != FOREVER:
+            root.job.overruled_duration = None
         if stated == duration:
             return group
         if begins_new_job(root, group):
@@ -136,8 +138,18 @@ class Durations:
         # An edit without a duration may only mean to change the minimum. After saved progress, a new duration could be
         # the whole time or the time left.
         if stated == FOREVER or self._runs(group) or self._clock.keeps_progress(self._clock.work_of_job(group.key)):
+            if stated != FOREVER:
+                root.job.overruled_duration = stated
             return self._keeping(group, duration)
         return group
+
+    def root_for_new_pods(self, job: SubmittedJob) -> Group | None:
+        """Return the root with its overruled duration, if nothing is left of the pods that had overruled it."""
+        root, stated = job.root, job.overruled_duration
+        if stated is None or job.pods or root.group is None or root.is_deleted or self._clock.work_of_job(root.key):
+            return None
+        job.overruled_duration = None
+        return _with_duration(root.group, stated)
 
     def note_copies(self, root: Group, pods: Iterable[Pod]) -> None:
         """Call this before the clock gives a job a new duration. The same request may still edit the job's pods."""
@@ -179,6 +191,7 @@ class Durations:
             )
             outlasts_copies = stated > earlier and not of_pods.isdisjoint((stated, FOREVER))
             if not outlasts_copies or _has_spare_parts(root):
+                root.job.overruled_duration = stated
                 yield _with_duration(root.group, earlier)
 
     def _keeping(self, obj: _Timed, duration: int) -> _Timed:

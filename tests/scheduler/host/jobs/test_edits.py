@@ -238,3 +238,17 @@ def test_a_checkpoint_of_1_5_0_goes_on():
     assert ends() == {"edited": 120, "short": 190, "again": 210}  # as 1.5.0 had planned
     changes = gang(30, "edited")[0], gang(30, "deleted"), make_pod("new").in_group("short").obj()
     assert ends(*changes) == {"edited": 50, "deleted": 50, "short": 105, "again": 210}
+
+
+@pytest.mark.parametrize("job", [gang, tree])
+@pytest.mark.parametrize("waits", [False, True])
+def test_new_pods_get_the_duration_that_the_old_ones_had_overruled(job, waits, tmp_path):
+    *groups, first, second = job(100)
+    old_pods = [evolve(pod, annotations={DURATION: "100s"}) for pod in (first, second)]
+    engine = at_10(evolve(NODE, unschedulable=waits), groups, old_pods)
+    engine.apply(job(300)[0])
+    engine.save(tmp_path / "saved")
+    for each in (engine, Engine.load(tmp_path / "saved")):
+        each.delete(old_pods)
+        each.apply(NODE, first, second)
+        assert end(each) == 310
