@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from gangsched.manifests.workloads.daemon_set import NODE_OWNERS
 from gangsched.replay.results.records import Span
 from gangsched.replay.results.spread import Spread
 from gangsched.replay.results.tables import OwnColumns, Row, spans_text
@@ -34,7 +35,8 @@ def is_tree(root: str | None) -> bool:
 def is_daemon(job: Row) -> bool:
     """Whether the row of a whole job is that of a DaemonSet's pod or a static pod."""
     workload = job.get("job_workload") or job.get("workload")  # the first is ours if the trace has the second
-    return str(workload).startswith(("daemonset/", "node/")) and str(job["job"]).startswith("pod/")
+    kind = str(workload).partition("/")[0]
+    return kind in map(str.lower, NODE_OWNERS) and str(job["job"]).startswith("pod/")
 
 
 def without_daemons(whole_jobs: list[Row], summary: Row) -> tuple[list[Row], Row]:

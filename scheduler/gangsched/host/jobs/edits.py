@@ -11,8 +11,8 @@ figures.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, TypeVar
+from collections.abc import Callable, Iterable, Iterator, Sized
+from typing import Any, Protocol, TypeVar
 
 from attrs import evolve
 
@@ -23,11 +23,29 @@ from gangsched.manifests.workloads.keys import key_of, workload_key
 from gangsched_framework.durations import DURATION, FOREVER, duration_of, go_duration
 from gangsched_framework.objects import EntityKey, Group, Pod, PodGroup
 
-if TYPE_CHECKING:
-    from gangsched.host.jobs.job_records import JobRecords
-    from gangsched.host.time.clock import Clock
-
 _Timed = TypeVar("_Timed", bound=Pod | Group)
+
+
+class _Records(Protocol):
+    """What is read here of ``JobRecords``. The records and the clock import this module, so it cannot import them."""
+
+    def member(self, key: EntityKey, /) -> Member | None: ...
+
+
+class _Work(Protocol):
+    root: EntityKey | None
+    duration: int
+    began: int | None
+
+    @property
+    def running(self) -> Sized: ...
+
+
+class _Clock(Protocol):
+    def work_of(self, key: str, /) -> _Work | None: ...
+    def work_of_job(self, root: EntityKey, /) -> _Work | None: ...
+    def keeps_progress(self, work: Any, /) -> bool: ...
+    def runs_as_a_whole(self, root: EntityKey, /) -> bool: ...
 
 
 def begins_new_job(namesake: Member, group: Group) -> bool:
@@ -41,7 +59,7 @@ def begins_new_job(namesake: Member, group: Group) -> bool:
     return is_created_again and (isinstance(group, PodGroup) or not namesake.job.pods)
 
 
-def jobs_replaced_whole(leaving: Iterable[Pod | Group], records: JobRecords) -> list[Pod | Group]:
+def jobs_replaced_whole(leaving: Iterable[Pod | Group], records: _Records) -> list[Pod | Group]:
     """Of the objects that one request replaces or deletes, return those of each job that keeps neither root nor pod.
 
     The caller deletes them first, in this order. If each left only when its namesake came, the old job would never be
@@ -93,7 +111,7 @@ class Durations:
     ``runs`` says whether a pod below a group has a node, and is to keep it.
     """
 
-    def __init__(self, clock: Clock, context: Context, runs: Callable[[Group], bool]) -> None:
+    def __init__(self, clock: _Clock, context: Context, runs: Callable[[Group], bool]) -> None:
         self._clock, self._context, self._runs = clock, context, runs
         self.copied: dict[EntityKey, int] = {}
         """The earlier duration of each root that the current request has edited, if some of its pods had a copy."""
@@ -168,7 +186,7 @@ class Durations:
         of_pods = {duration_of(each) for member in root.walk() for each in member.pods.values()}
         return _with_duration(root.group, stated) if of_pods == {stated} else None
 
-    def take_overruled_roots(self, records: JobRecords) -> Iterator[Group]:
+    def take_overruled_roots(self, records: _Records) -> Iterator[Group]:
         """Yield, with its earlier duration, each edited root whose pods still state that one at the request's end.
 
         The pods' durations apply. On timers of their own they would end at the same time, but a spare pod would then
