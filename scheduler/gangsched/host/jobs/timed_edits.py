@@ -1,0 +1,109 @@
+"""Carries out the edits of pods and groups while the clock is on. ``edits.py`` decides what each edit means.
+
+This is no part of that module, because the clock and the records import it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+from attrs import evolve
+
+from gangsched.host.admission import Admission
+from gangsched.host.jobs.edits import Durations, begins_new_job
+from gangsched.host.jobs.job_records import JobRecords
+from gangsched.host.observer import Observer, Observers
+from gangsched.host.time.clock import Clock
+from gangsched.host.unheeded.statements import Statements
+from gangsched.manifests.reading.context import Context
+from gangsched_framework.durations import DURATION, duration_of
+from gangsched_framework.objects import (
+    Group,
+    Pod,
+)
+from gangsched_framework.state.hierarchy import Forest
+
+
+class _TakeGroup(Protocol):
+    def __call__(self, group: Group, *, has_new_duration: bool) -> None: ...
+
+
+class TimedEdits:
+    """Keeps the clock and the observers in step with edited durations.
+
+    ``create`` and ``take_group`` are the steps with which the ``Lifecycle`` stores a pod and a group.
+    """
+
+    def __init__(
+        self,
+        *,
+        forest: Forest,
+        context: Context,
+        admission: Admission,
+        records: JobRecords,
+        clock: Clock,
+        statements: Statements,
+        observers: Observers,
+        create: Callable[[Pod], None],
+        take_group: _TakeGroup,
+    ) -> None:
+        self._forest, self._admission, self._records, self._clock = forest, admission, records, clock
+        self._statements, self._observers = statements, observers
+        self._create, self._take_group = create, take_group
+        self.durations = Durations(clock, context, self._runs)
+        self.is_history = False
+
+    def update_timed_pod(self, known: Pod, pod: Pod) -> None:
+        """Update a pod while the clock is on. A waiting pod may take a new duration or group."""
+        is_edited = pod.annotations is not known.annotations or pod.group_key != known.group_key
+        goes_on_running = bool(known.node_name and pod.node_name)
+        has_new_duration = was_copy = False
+        if is_edited and not self.is_history:
+            pod = self.durations.edited_pod(known, pod)
+        if is_edited and not goes_on_running:
+            has_new_duration = duration_of(pod) != self.durations.of_pod(known)
+            was_copy = DURATION in known.annotations and self._clock.job_of(pod.key) is not None
+            self._clock.add(pod)
+        self._create(self._clock.as_resumed(pod) if is_edited else pod)
+        if pod.node_name:
+            self._clock.found_running(pod)
+        self._statements.new_pods[pod.key] = pod
+        self._observers.call(Observer.applied, pod)
+        if has_new_duration:
+            self._observers.call(Observer.duration_changed, pod)
+            if was_copy and pod.group_key == known.group_key and not self.is_history:
+                self._follow_edited_copy(pod)
+
+    def _follow_edited_copy(self, pod: Pod) -> None:
+        job = self._records.of_pod(pod)
+        if job is not None and (root := self.durations.root_following(job.root, pod)) is not None:
+            self.correct_duration(root)
+
+    def correct_duration(self, root: Group) -> None:
+        """Give a job the duration of ``root``, which may lack the status that the scheduler has written since."""
+        root = evolve(self._forest.group(root.key) or root, annotations=root.annotations)
+        self._take_group(root, has_new_duration=True)
+
+    def in_place_of_namesake(self, group: Group) -> tuple[Group, bool]:
+        """Return the group with the duration that applies, and whether that differs from its namesake's.
+
+        If the group begins a job, the clock drops what an earlier job of its name has left.
+        """
+        known = self._records.member(group.key)
+        if known is None or known.group is None or begins_new_job(known, group):
+            self._clock.forget_lost_pods(group.key)
+        if known is None or known.group is None or known.parent is not None or self.is_history:
+            return group, False
+        group = self.durations.edited_root(known, group)
+        return group, duration_of(group) != self.durations.of_root(known.group)
+
+    def pods_below(self, group: Group) -> list[Pod]:
+        """The pods of the job that has this group's name, with the held ones. The group itself may be deleted."""
+        root = self._records.member(group.key)
+        keys = () if root is None else (key for member in root.walk() for key in member.pods)
+        return list(filter(None, map(self._admission.pod, keys)))
+
+    def _runs(self, root: Group) -> bool:
+        """Whether a pod of the job has a node. The pods of a job that this request suspends are about to stop."""
+        return any(pod.node_name and not self._admission.is_suspended(pod) for pod in self.pods_below(root))
