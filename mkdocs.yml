@@ -64,7 +64,10 @@ nav:
   - The model:
     - docs/reference/configuration.md
     - docs/reference/policies.md
+    - docs/reference/fair-sharing.md
+    - docs/reference/reclaim.md
     - docs/reference/jobs.md
+    - docs/reference/durations.md
     - docs/reference/volcano.md
     - docs/reference/kueue.md
     - docs/reference/pools.md
@@ -93,6 +96,8 @@ nav:
     - Session contract: reference/gangsched_framework.volcano.md
     - Builders and fakes: reference/gangsched_framework.testing.md
   - docs/reference/limits.md
+  - docs/reference/validation.md
+  - docs/reference/compatibility.md
   - docs/reference/performance.md
   - SECURITY.md
   - CHANGELOG.md

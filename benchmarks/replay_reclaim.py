@@ -4,7 +4,7 @@
     python benchmarks/replay_reclaim.py --effects [POLICY ...]
 
 Goals: with Reclaim, a replay takes at most 2 times the CPU time of the full engine without it under proportion, and at
-most 2.7 times under drf. With --effects, it prints the table of docs/reference/policies.md instead.
+most 2.7 times under drf. With --effects, it prints the table of docs/reference/reclaim.md instead.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Replay the experiments of two papers, and compare each result with its reference (docs/reference/policies.md).
+"""Replay the experiments of two papers, and compare each result with its reference (docs/reference/validation.md).
 
     python examples/published_results.py KTH-SP2.swf.gz trace3.csv.gz
 

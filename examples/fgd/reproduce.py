@@ -1,4 +1,4 @@
-"""Reproduce the GPU allocation of Random, BestFit and FGD on Alibaba's openb trace (docs/reference/policies.md).
+"""Reproduce the GPU allocation of Random, BestFit and FGD on Alibaba's openb trace (docs/reference/validation.md).
 
 python examples/fgd/reproduce.py openb_node_list_gpu_node.csv openb_pod_list_default.csv
 

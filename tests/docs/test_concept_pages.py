@@ -19,6 +19,7 @@ def empty_folder(tmp_path, monkeypatch):
     [
         pytest.param("concepts", marks=pytest.mark.slow),
         "reference/policies",
+        "reference/reclaim",
         "reference/configuration",
     ],
 )

@@ -11,7 +11,7 @@ RECLAIM = ("--policy", "proportion", "--plugin", "Reclaim")
 
 def test_the_manuals_example(monkeypatch):
     monkeypatch.chdir(ROOT)
-    (step,) = follow("docs/reference/policies.md#reclaim")
+    (step,) = follow("docs/reference/reclaim.md")
     assert_shown(*step)
 
 

@@ -1,4 +1,4 @@
-"""The figures and the Queue of docs/reference/policies.md are what the command says of them."""
+"""The figures and the Queue of docs/reference/fair-sharing.md are what the command says of them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.scheduler.cli.command import gangsched
 
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
-PAGE = (ROOT / "docs/reference/policies.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/fair-sharing.md").read_text(encoding="utf-8")
 TABLE = PAGE.partition("| | fifo |")[2]
 ROWS = [[cell.strip() for cell in line.strip("|").split("|")] for line in TABLE.splitlines()[2:5]]
 POLICIES = ("fifo", "drf", "proportion")
@@ -47,6 +47,6 @@ def test_a_column_of_the_table_is_what_its_replay_says(tmp_path: Path, column: i
 
 
 def test_the_configuration_in_the_docs_loads_as_a_file(tmp_path):
-    section = (ROOT / "docs/reference/policies.md").read_text(encoding="utf-8").partition("## Fair-share plugins")[2]
+    section = PAGE.partition("## Fair-share plugins")[2]
     (tmp_path / "c.yaml").write_text(section.split("```yaml")[1].split("```")[0], encoding="utf-8")
     assert "Proportion" in gangsched("config", "view", "-c", str(tmp_path / "c.yaml")).stdout
