@@ -1,0 +1,97 @@
+"""Writes the files of a finished replay to its run folder."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from gangsched._version import __version__
+from gangsched.api import Engine
+from gangsched.config import describe
+from gangsched.replay.options import (
+    FILES,
+)
+from gangsched.replay.results import tables
+from gangsched.replay.results.causes.result import BIN_COLUMNS
+from gangsched.replay.results.cost import COST_COLUMNS
+from gangsched.replay.results.folder import CsvTable, RunFolder
+from gangsched.replay.results.replay import Replay
+from gangsched.traces.cluster.node_list import files_in
+from gangsched.traces.events import EventSource
+from gangsched.traces.lists.job_list import JobList
+from gangsched.traces.native.trace import NativeTrace
+from gangsched.traces.reading import sha256_of
+from gangsched.traces.tables.trace import TableTrace
+from gangsched.traces.tables.variation import Variation
+
+
+def publish(
+    folder: RunFolder, replay: Replay, engine: Engine, source: EventSource, options: dict[str, Any], seed: int | None
+) -> None:
+    # Programs rely on the released order of these files in run.json.
+    paths = options | {"at": [flag.partition("=")[2] for flag in options.get("at", ())]}
+    given = (paths.get(name) for name in dict.fromkeys(("config", "nodes", "queues", "failures", *FILES[1:])))
+    named = [name for each in given for name in (each if isinstance(each, list) else [each])]
+    named += [plugin.rpartition(":")[0] or plugin for plugin in options["plugins"]]
+    files = [file for name in named if name for file in _files(name)]
+    inputs = {options["trace"]: source.sha256(), **{file: sha256_of(file) for file in files}}
+    variation = source.variation if isinstance(source, TableTrace | JobList | NativeTrace) else Variation(seed=seed)
+    run: dict[str, Any] = {
+        "gangsched": __version__,
+        "inputs": [{"path": path, "sha256": digest} for path, digest in inputs.items()],
+        "seed": variation.seed,
+        "options": {**options, "load": variation.load, "operator_gangs": source.decoder.context.operator_gangs},
+    }
+    last = tables.last_columns(replay.figures.records)
+    csvs: dict[str, CsvTable] = {
+        "pods.csv": ((*tables.POD_COLUMNS, *last, tables.LOST), tables.pod_rows(replay.figures.records)),
+        "groups.csv": (
+            (
+                *tables.GROUP_COLUMNS,
+                *tables.extra_columns(replay.figures.records),
+                *last,
+                *tables.history_columns(replay.figures.records),
+            ),
+            tables.group_rows(replay.figures.records),
+        ),
+    }
+    if replay.figures.queues is not None and replay._shares is not None:
+        csvs["queues.csv"] = (tables.SHARE_COLUMNS, tables.share_rows(replay._shares))
+    if replay.figures.causes is not None:
+        csvs["causes.csv"] = (BIN_COLUMNS, replay.causes)
+    if replay.figures.cost is not None:
+        csvs["costs.csv"] = (COST_COLUMNS, replay.figures.cost.rows())
+    newer = _newer_tables(replay)
+    run["tables"] = names = {table: folder.free_name(table) for table in newer}
+    csvs |= {names[table]: newer[table] for table in newer}
+    config = describe(engine.config, engine.registry).as_dict()
+    folder.publish({"config.json": config, "summary.json": _portable(replay.summary, inputs), "run.json": run}, csvs)
+
+
+def _portable(summary: dict[str, Any], inputs: Iterable[str]) -> dict[str, Any]:
+    """Return the summary with file names in place of absolute paths, which differ between machines."""
+    summary = dict(summary)
+    for path in sorted((path for path in inputs if Path(path).is_absolute()), key=len, reverse=True):
+        if "warnings" in summary:
+            summary["warnings"] = [text.replace(path, Path(path).name) for text in summary["warnings"]]
+        if first := summary["trace"]["first_skipped"]:
+            summary["trace"] = summary["trace"] | {"first_skipped": first.replace(path, Path(path).name)}
+    return summary
+
+
+def _newer_tables(replay: Replay) -> dict[str, CsvTable]:
+    """The tables whose files run.json names. A table without rows has no file."""
+    records, found = replay.figures.records, dict[str, CsvTable]()
+    if first := next(tables.whole_job_rows(records), None):
+        found["whole_jobs"] = list(first), tables.whole_job_rows(records)
+    if records.evictions:
+        found["evictions"] = tables.EVICTION_COLUMNS, tables.eviction_rows(records)
+    if capacity := tables.capacity_rows(records):
+        found["capacity"] = tables.CAPACITY_COLUMNS, capacity
+    return found
+
+
+def _files(name: str) -> list[str]:
+    """The files that an option's value names. Empty for a node shape such as ``80x8gpu``."""
+    return files_in(name) if Path(name).is_dir() else [name] if Path(name).is_file() else []
