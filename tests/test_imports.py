@@ -6,6 +6,7 @@ import pkgutil
 import subprocess
 import sys
 from graphlib import CycleError, TopologicalSorter
+from importlib.util import find_spec
 
 import pytest
 
@@ -104,6 +105,36 @@ def test_run_and_why_load_without_the_autoscaler_and_kueue():
     modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
     assert "gangsched.host.pools.controller" not in modules
     assert [name for name in modules if name.startswith("gangsched.host.kueue")] == []
+
+
+def test_a_default_engine_runs_without_the_modules_that_it_does_not_need():
+    program = """
+import sys
+from gangsched import Engine
+
+engine = Engine()
+engine.apply("examples/walkthrough")
+assert engine.run()
+print(*sys.modules)
+"""
+    deferred = {
+        "gangsched.engine.accel.retries.no_reclaim",
+        "gangsched.engine.accel.retries.no_space",
+        "gangsched.engine.accel.retries.skipper",
+        "gangsched.engine.kube.evaluate",
+        "gangsched.engine.volcano.surprises",
+        "gangsched.manifests.kueue.workload",
+        "gangsched.manifests.workloads.leader_worker_set.pods",
+        "gangsched.manifests.workloads.spark.pods",
+        "gangsched.why.model",
+        "gangsched_plugins.common.free_space",
+        "gangsched_queue.fair.fair_tenants",
+        "gangsched_queue.on_release.backlog",
+        "gangsched_queue.on_release.edits",
+    }
+    assert all(map(find_spec, deferred))
+    modules = subprocess.check_output([sys.executable, "-c", program], text=True, cwd=ROOT).split()
+    assert deferred.intersection(modules) == set()
 
 
 @pytest.mark.slow
