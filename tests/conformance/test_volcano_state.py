@@ -166,6 +166,7 @@ def test_queues_whose_comparison_runs_in_a_circle_are_listed_and_not_compared() 
 
 
 def test_hierarchical_drf_and_proportion_in_one_tier_are_refused() -> None:
+    # Only Volcano's configuration refuses this. A kube profile may have both, and the first that decides wins.
     conf = "actions: allocate\ntiers:\n- plugins:\n  - name: drf\n    enableHierarchy: true\n  - name: proportion\n"
     for text, refused in (
         (conf, True),

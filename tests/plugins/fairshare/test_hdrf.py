@@ -127,6 +127,7 @@ SERVED = [
         [TreeJob("a", "root/a", "1/1", CPU, 8), TreeJob("b", "root/b", "1/0.3", CPU, 8)],
         {"a": 4, "b": 4},
     ),
+    # We always serve the smallest current share. Volcano's heap keeps an earlier order, and gives 5, 17 and 8.
     Served("HE9: rescaling is blind to weights", amounts("30c"), he9(), {"dev": 5, "prod": 16, "sci": 9}),
     Served("HE9 on paper", amounts("30c"), he9(), {"dev": 3, "prod": 12, "sci": 15}, "paper"),
     Served(

@@ -197,6 +197,7 @@ def test_every_pod_of_the_found_assignment_is_nominated_one_that_was_not_tried_t
 
 
 def test_with_asynchronous_preemption_the_tree_is_gated_until_a_victim_is_deleted() -> None:
+    # As in v1.37.2, nothing activates the tree: the deletion of a victim wakes it.
     cluster = Cluster(node("n", cpu=1), running("low"), high(), member("g-0"), gates={"SchedulerAsyncPreemption": True})
     cluster.host.evict = lambda evict: None
     assert victims(cluster.cycle()) == ["low"]

@@ -299,6 +299,7 @@ def test_a_pod_of_another_priority_than_its_root_is_an_error_of_all_even_a_runni
 
 
 def test_a_child_group_of_another_priority_than_the_root_is_an_error_of_all() -> None:
+    # v1.37.2 checks only the priorities of pods.
     cluster = two_leaves()
     cluster.delete("b")
     cluster.add(leaf("b", 1, "R", priority=7))
