@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+import tomllib
 from collections.abc import Callable, Iterator
 from functools import cache
 from operator import attrgetter
@@ -267,22 +268,10 @@ SOUND = {
     "scheduler/gangsched/__init__.py": DOC + "from gangsched import api\n",
     "scheduler/gangsched/__main__.py": "from gangsched.cli import main\n",
     "scheduler/gangsched/api.py": "from gangsched.config import read\nfrom gangsched_plugins import default_registry\n",
-    "scheduler/gangsched/cli/__init__.py": DOC,
     "scheduler/gangsched/cli/main.py": "from gangsched.replay import clock\n",
-    "scheduler/gangsched/config/__init__.py": DOC,
     "scheduler/gangsched/config/read.py": "import gangsched_plugins.names\nfrom gangsched.engine import core\n",
-    "scheduler/gangsched/manifests/__init__.py": DOC,
-    "scheduler/gangsched/why/__init__.py": DOC,
-    "scheduler/gangsched/live/__init__.py": DOC,
     "scheduler/gangsched/bench/__init__.py": DOC + "import time\n",
-    "scheduler/gangsched/report/__init__.py": DOC,
-    "scheduler/gangsched/replay/__init__.py": DOC,
     "scheduler/gangsched/replay/clock.py": "import gangsched.api\n",
-    "scheduler/gangsched/engine/__init__.py": DOC,
-    **{
-        f"scheduler/gangsched/engine/{layer}.py": ""
-        for layer in ("scheduler", "wiring", "accel", "kube", "volcano", "placing", "cluster", "model")
-    },
     "scheduler/gangsched/engine/core.py": "import gangsched_queue.active\nfrom gangsched_framework import status\n",
 }
 
@@ -497,8 +486,21 @@ BROKEN_CONTRACTS = [
 ]
 
 
+def layer_paths() -> Iterator[str]:
+    """The path, without a suffix, of each layer that the import contracts require inside gangsched."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    for contract in project["tool"]["importlinter"]["contracts"]:
+        for container in contract.get("containers", ()):
+            folder = "scheduler/" + container.replace(".", "/")
+            for siblings in contract["layers"]:
+                yield from (f"{folder}/{layer}" for layer in siblings.split(" | "))
+
+
 def make_toy(root: Path) -> None:
     files = dict(SOUND)
+    for path in layer_paths():
+        if f"{path}.py" not in files:
+            files.setdefault(f"{path}/__init__.py", DOC)
     for room, package in PACKAGES.items():
         files.setdefault(f"{room}/{package}/__init__.py", DOC)
         files |= {f"{room}/{package}/py.typed": "", f"{room}/README.md": ""}
