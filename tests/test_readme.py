@@ -4,6 +4,7 @@ import shlex
 
 import pytest
 
+from gangsched import Engine, make_node, make_pod_group, make_pods
 from tests.docs.pages import ROOT, assert_benchmark_shown, assert_pasted, assert_shown, blocks, follow, text_of
 from tests.scheduler.cli.command import gangsched
 
@@ -48,6 +49,39 @@ def test_a_lower_minimum_starts_two_gangs_of_the_embedding_example():
 
 def test_the_embedding_example_prints_what_the_readme_says():
     assert_pasted("README.md#embed-it")
+
+
+class ShortestFirst:
+    def sort_key(self, job):
+        return job.duration
+
+
+def gang(name, duration):
+    group = make_pod_group(name).min_count(2).annotation("gangsched.dev/duration", duration).obj()
+    return [group, *make_pods(2, name).in_group(name).requests(gpu=4).obj()]
+
+
+@pytest.mark.parametrize("retry, second", [("backoff", "long"), ("on-release", "short")])
+def test_backoff_timers_overrule_a_sort_and_run_until_stops_on_time(retry, second):
+    engine = Engine(plugins=[ShortestFirst], retry=retry, finish_by_duration=True)
+    engine.apply(make_node("n1").capacity(gpu=8, pods=110).obj())
+    for arrival, name, duration in (("0s", "first", "100s"), ("10s", "long", "2h"), ("11s", "short", "1h")):
+        engine.run_until(arrival)
+        engine.apply(gang(name, duration))
+    engine.run_until("10m")
+    assert list(engine.bindings) == [f"default/{second}-0", f"default/{second}-1"]
+    engine.run()
+    assert engine.bindings == {}
+    assert engine.now > 3 * 3600 * 10**9
+
+
+@pytest.mark.usefixtures("no_full_collections")
+def test_the_fixture_takes_your_own_objects_and_plugins(benchmark, gangsched_benchmark):
+    benchmark.disabled = True
+    nodes = [make_node("n1").capacity(gpu=8, pods=110).obj()]
+    pods = [*gang("long", "2h"), *gang("short", "1h")]
+    result = gangsched_benchmark(nodes, pods, plugins=[ShortestFirst])
+    assert list(result.bindings) == ["default/short-0", "default/short-1"]
 
 
 def test_the_embedding_example_has_at_most_ten_lines():
