@@ -11,6 +11,7 @@ from attrs import evolve
 
 from gangsched.why.documents import LOWER_REQUESTS, quantity
 from gangsched.why.model import Change, Remedy
+from gangsched.why.remedies.edits import MOST_PERCENT_CUT
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.remedies.sizes import first_true
 from gangsched.why.state.cluster import Cluster, Finding
@@ -22,8 +23,8 @@ from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY
 
 _STEPS = {CPU: (100, 10, 1), MEMORY: (2**30, 2**26, 2**20), EPHEMERAL_STORAGE: (2**30, 2**26, 2**20)}
 """The resources that may be lowered -> the round amounts for a new request, largest first. Devices never are."""
-_PERCENT_IF_TOO_LARGE, _PERCENT_IF_BUSY = 25, 10
-"""The most that is taken off. A node keeps up to a quarter of its size for itself, which users often overlook."""
+_PERCENT_IF_BUSY = 10
+"""The most that is taken off the request of a pod that would fit an empty node."""
 
 
 def lower_requests(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
@@ -76,7 +77,7 @@ def _cuts(nodes: Nodes, pod: Pod, count: int, taken: Counter[str]) -> dict[str, 
         slots = np.min([free[name] // value for name, value in requests.items()], axis=0)
         return bool(slots[allowed].sum() >= count)
 
-    percent = _PERCENT_IF_BUSY if nodes.slots(pod, empty=True)[allowed].any() else _PERCENT_IF_TOO_LARGE
+    percent = _PERCENT_IF_BUSY if nodes.slots(pod, empty=True)[allowed].any() else MOST_PERCENT_CUT
     least = {name: value - value * percent // 100 for name, value in wanted.items() if name in _STEPS}
     requests = wanted | least
     if not fits(requests):
