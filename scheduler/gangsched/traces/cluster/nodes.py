@@ -43,7 +43,7 @@ from gangsched_framework.node_edits import NEVER_APPLIED
 from gangsched_framework.objects import ClusterObject, HyperNode, Node, Pool, Queue, ResourceQuota
 from gangsched_framework.pod_requests import resources_from_amounts
 from gangsched_framework.quantity import UNIT, round_up_to_milli
-from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, Resources
+from gangsched_framework.resources import CPU, EPHEMERAL_STORAGE, HUGE_PAGES, MEMORY, PODS, Resources
 
 Present = TypeVar("Present", Node, Queue, Pool)
 
@@ -113,7 +113,7 @@ def named_nodes(
 ) -> list[Node]:
     """The nodes that each ``--nodes`` names: a file or folder that exists, else ``COUNTxSHAPE``. Raises InputError."""
     if not isinstance(text, str):
-        return _joined([(each, named_nodes(each, decoder, tell, limit_pods)) for each in text])
+        return joined_nodes([(each, named_nodes(each, decoder, tell, limit_pods)) for each in text])
     if os.path.exists(text):
         return read_nodes(text, decoder, tell, limit_pods)
     made = nodes_of(text, limit_pods=limit_pods)
@@ -122,11 +122,15 @@ def named_nodes(
     return made
 
 
-def _joined(parts: Sequence[tuple[str, list[Node]]]) -> list[Node]:
-    """Join the nodes of several ``--nodes``. Nodes from shapes are renumbered, skipping names that the files use."""
-    if len(parts) == 1:
+def joined_nodes(parts: Sequence[tuple[str, list[Node]]], objects: Sequence[Node] = ()) -> list[Node]:
+    """Join the nodes of several ``--nodes``, and those that a program gave as ``objects``.
+
+    Nodes from shapes are renumbered, skipping the names that the other nodes use.
+    """
+    if len(parts) == 1 and not objects:
         return parts[0][1]
     listed = [node for name, nodes in parts if os.path.exists(name) for node in nodes]
+    listed += objects
     made = [
         with_own_domains(node, name, str(number))
         for number, (name, nodes) in enumerate(parts, start=1)
@@ -237,7 +241,7 @@ def _allocatable(named: dict[str, int], limit_pods: bool) -> Resources:
 
 def _amount(name: str, quantity: str) -> int:
     """The quantity in nano-units, rounded up to a whole milli-unit."""
-    if "/" not in name and name not in _PLAIN:
+    if "/" not in name and name not in _PLAIN and not name.startswith(HUGE_PAGES):
         allowed = f"{', '.join((*_PLAIN, GPU))}, or {EXPLICIT}{printable(name)}={printable(quantity)} for a node label"
         raise found(f'resource "{printable(name)}"', allowed, hint=closest(name, _PLAIN))
     require_qualified(name)

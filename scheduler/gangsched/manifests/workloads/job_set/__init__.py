@@ -63,6 +63,14 @@ class JobSet(WorkloadKind):
         return "the claims that its volumeClaimPolicies do not retain" if has_claims else ""
 
 
+def later_steps(manifest: Raw) -> list[str]:
+    """Return the names of the replicated Jobs that a JobSet creates only after another is ready or complete."""
+    replicated = items_at(manifest, "spec", "replicatedJobs")
+    if text_at(manifest, "spec", "startupPolicy", "startupPolicyOrder") == "InOrder":
+        return [text_at(each, "name") for each in replicated[1:]]
+    return [text_at(each, "name") for each in replicated if each.get("dependsOn")]
+
+
 def _scheduling_of(manifest: Manifest, group: Group) -> Any:
     """``spec.scheduling``, or the entry in it that makes the group."""
     scheduling = manifest["spec"].get("scheduling")
