@@ -14,10 +14,9 @@ from gangsched.host.kueue.topology.ledger import Ledger
 from gangsched.host.kueue.workload import Usage, Workload
 from gangsched.manifests.kueue.objects import HOLD_AND_DRAIN, LocalQueue
 from gangsched.manifests.reading.marks import KUEUE_QUEUE
+from gangsched.manifests.reading.server_labels import NAMESPACE_NAME
 from gangsched_framework.objects import Namespace
 from gangsched_framework.pod_spec import LabelSelector
-
-_NAME_LABEL = "kubernetes.io/metadata.name"
 
 
 class _Route(NamedTuple):
@@ -143,12 +142,12 @@ class Queues:
         """Whether the selector matches the Workload's namespace. One that the input lacks has unknown labels."""
         name = workload.namespace
         if (namespace := self._namespaces.get(name)) is not None:
-            return selector.matches({**namespace.labels, _NAME_LABEL: name})
+            return selector.matches({**namespace.labels, NAMESPACE_NAME: name})
         of_name = LabelSelector(
-            tuple(pair for pair in selector.match_labels if pair[0] == _NAME_LABEL),
-            tuple(line for line in selector.match_expressions if line.key == _NAME_LABEL),
+            tuple(pair for pair in selector.match_labels if pair[0] == NAMESPACE_NAME),
+            tuple(line for line in selector.match_expressions if line.key == NAMESPACE_NAME),
         )
-        if not of_name.matches({_NAME_LABEL: name}):
+        if not of_name.matches({NAMESPACE_NAME: name}):
             return False
         shown = of_name == selector or self._catalog.shown_match(name, workload.local_queue, queue)
         if shown is None:
@@ -207,6 +206,11 @@ class Queues:
         if (queue := self.line_of.get(workload)) is not None:
             self.to_wake[queue.root] = None
 
+    def retry_beside(self, admitted: Workload) -> None:
+        """Try the waiting Workloads of an admitted one's cohort again, because they may preempt it now."""
+        if (queue := self.all.get(admitted.admitted_by)) is not None:
+            self.to_judge[queue.root] = self.to_wake[queue.root] = None
+
     def wake_for_room(self) -> None:
         """Room in a Topology may have become free."""
         self.to_judge.update(self.placing)
@@ -247,6 +251,10 @@ class Queues:
         if (queue := self.all.get(workload.admitted_by)) is not None:
             queue.admitted.pop(workload, None)
         workload.admitted_by = ""
+        self.release_room(workload)
+
+    def release_room(self, workload: Workload) -> None:
+        """Free the room that the Workload holds in Topologies."""
         if workload.placements:
             self.ledger.release(workload)
             self.wake_for_room()

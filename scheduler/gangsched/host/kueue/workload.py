@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Mapping
+from typing import NamedTuple
 
 from attrs import define, field, frozen
 
@@ -19,6 +20,17 @@ Rank = tuple[int, int, bool, str, int]
 
 Together = tuple[int, ...]
 """The indexes of the pod sets that get their flavors and their place together: one, or a leader and its workers."""
+
+
+class Terms(NamedTuple):
+    """The fields of a Workload that its job's labels, group and pods decide: its queue, priority and size."""
+
+    local_queue: str
+    priority_class: str
+    pod_priority: int
+    group_size: int
+    min_count: int
+    runs_surplus: bool
 
 
 @frozen(eq=False)
@@ -58,7 +70,7 @@ class PodSet:
     minimum: int = 0
     """The smallest size for a partial admission, if the pods' group allows one. Otherwise 0."""
     deleted: int = 0
-    """The number of admitted pods that were deleted. Their quota is kept for their replacements."""
+    """The number of admitted pods that were deleted or lost. Their quota is kept for their replacements."""
 
     @property
     def count(self) -> int:
@@ -98,6 +110,10 @@ class Workload:
     """A sequence number that orders the admissions. It is 0 if the Workload was never admitted."""
     size: int = 0
     """How many pods it had when it was admitted."""
+    admitted_size: int = 0
+    """How many of those pods were admitted. It is 0 if that is unknown, as in a dump."""
+    next_terms: Terms | None = None
+    """The terms of an edit that takes effect only when the Workload loses its admission."""
     usage: Usage = field(factory=dict)
     placements: dict[str, Placement] = field(factory=dict)
     """The room that it holds in Topologies. A pod that ends returns none of it."""
@@ -140,6 +156,16 @@ class Workload:
     @property
     def deleted(self) -> int:
         return sum(pod_set.deleted for pod_set in self.pod_sets)
+
+    @property
+    def terms(self) -> Terms:
+        return Terms._make(getattr(self, name) for name in Terms._fields)
+
+    def take(self, terms: Terms) -> None:
+        self.local_queue, self.group_size = terms.local_queue, terms.group_size
+        self.priority_class, self.pod_priority = terms.priority_class, terms.pod_priority
+        self.min_count, self.runs_surplus = terms.min_count, terms.runs_surplus
+        self.next_terms = None
 
     def expect_no_replacement(self) -> None:
         for pod_set in self.pod_sets:

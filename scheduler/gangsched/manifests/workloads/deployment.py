@@ -37,6 +37,7 @@ class Deployment(Replicated):
     new_template = "rolls out"
     keeps_old_pods_in_rollout = True
     kueue_quota = "pod by pod"
+    kueue_keeps_priority = True
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         """The ReplicaSet, as an owner with a selector, and its pods."""

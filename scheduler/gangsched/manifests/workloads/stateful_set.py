@@ -26,6 +26,7 @@ class StatefulSet(Replicated):
     keeps_pending_pods = True
     adopts_orphans = True
     kueue_quota = "whole"
+    kueue_keeps_priority = True
 
     def expand(self, workload: Workload) -> list[ClusterObject]:
         """The pods of a StatefulSet, all of them, whatever its ``podManagementPolicy``."""

@@ -1,0 +1,142 @@
+"""Gives a Workload the edits of its job, or says why an edit has no effect."""
+
+from __future__ import annotations
+
+from gangsched.documents.errors import printable
+from gangsched.host.kueue.parts import UsesParts
+from gangsched.host.kueue.pod_sets import is_group, requests_of
+from gangsched.host.kueue.workload import Terms, Workload
+from gangsched.manifests.dumps.facts import has_server_uid
+from gangsched.manifests.reading.marks import KUEUE_DEFAULT_QUEUE
+from gangsched_framework.objects import Pod
+
+_SUBMIT_AGAIN = "delete it and apply it again"
+
+
+class Edits(UsesParts):
+    """An edit is noted at once, but followed only after its request, in which a job may be half updated."""
+
+    def note(self, workload: Workload) -> None:
+        if not self._members.is_from_cluster(workload):
+            self._members.edited.setdefault(workload.key, False)
+
+    def note_job(self, key: str) -> None:
+        """The job's manifest was applied. Its pods have not changed yet."""
+        members = self._members
+        members.forget_marks(key)
+        workloads = members.workloads_of(key)
+        if not workloads or (marks := members.marks_of(key)) is None:
+            return
+        if (whole := members.workloads.get(key)) is not None:
+            whole.expect_no_replacement()  # the job now creates all the pods that it wants
+            whole.min_count, whole.runs_surplus = marks.min_count, marks.runs_surplus
+            members.changed[whole] = None
+            if members.is_from_cluster(whole):  # it keeps the priority and size that the cluster gave it
+                whole.local_queue = marks.local_queue or whole.local_queue
+                self._set_class(whole, marks.class_for(whole))
+        own = [each for each in workloads if not members.is_from_cluster(each)]
+        if admitted := next((each for each in own if each.admitted_by), None):
+            self._keep_labels(key, admitted)
+        for workload in own:
+            self.note(workload)
+
+    def _keep_labels(self, key: str, admitted: Workload) -> None:
+        """Let a running service keep the labels that Kueue would not change, also for its waiting and later pods."""
+        kind, marks = self._context.kinds.of_key(key), self._members.marks_of(key)
+        if marks is None or not kind.is_service:
+            return
+        queue, priority_class = marks.local_queue, marks.priority_class
+        kept: list[str] = []
+        manages_every_job = self._members.catalog.options.manages_every_job
+        named_queue = queue or (admitted.local_queue if manages_every_job else KUEUE_DEFAULT_QUEUE)
+        is_replica = admitted.key != key and not is_group(admitted)
+        if is_replica and named_queue != admitted.local_queue:
+            queue = admitted.local_queue
+            kept.append(f"the queue {printable(queue)}")
+        if kind.kueue_keeps_priority and marks.class_for(admitted) != admitted.priority_class:
+            priority_class = admitted.priority_class
+            kept.append("its priority")
+        if kept:
+            self._members.keep_labels(key, local_queue=queue, priority_class=priority_class)
+            self._warn_of_kept(key, kept)
+
+    def note_pod(self, pod: Pod) -> bool:
+        """A Workload's pod is updated or created again. Returns whether it must leave its pod set and join anew."""
+        members = self._members
+        workload, pod_set = members.of_pod[pod.key]
+        known = self._api.admission.pod(pod.key)
+        has_new_requests = pod.spec is not pod_set.spec and requests_of(pod.spec) != pod_set.requests
+        is_edited = has_new_requests or (known is not None and _stated_by(known) != _stated_by(pod))
+        if not is_edited or has_server_uid(pod) or members.is_from_cluster(workload):
+            return False
+        self.note(workload)
+        if workload.admitted_by:
+            members.edited[workload.key] |= has_new_requests
+            return False
+        return not pod.node_name and (has_new_requests or members.belongs_elsewhere(pod))
+
+    def follow(self, workload: Workload, *, has_new_requests: bool, is_readmitted: bool) -> str:
+        """Give the Workload the terms of a new one, as far as its admission allows. Returns the queue that it names.
+
+        ``is_readmitted`` means that it is about to lose its admission, so that all of the edit takes effect.
+        """
+        members = self._members
+        pod = members.first_pod(workload)
+        if pod is None or members.awaits_group(pod):
+            return workload.local_queue
+        if (origin := members.origin_of(pod)) is None:
+            queue = printable(workload.local_queue)
+            self._context.tell(f"{_job_of(workload)}: it stays in Kueue's queue {queue}; to leave it, {_SUBMIT_AGAIN}")
+            return workload.local_queue
+        terms = members.terms_of(workload, pod, origin)
+        members.note_user_of(terms.local_queue, pod, origin)
+        if workload.admitted_by:
+            kept = self._defer(workload, terms)
+            if has_new_requests:
+                kept.append("the quota of its old requests")
+            if kept and not is_readmitted:
+                self._warn_of_kept(_job_of(workload), kept)
+        elif terms != workload.terms:
+            self._queues.dequeue(workload)
+            is_replica = self._context.kinds.of_key(workload.owner).kueue_quota == "pod by pod"
+            if is_replica and origin.has_queue_label and terms.local_queue != workload.local_queue:
+                members.renew(workload)  # Kueue copies the label to the template, so a rollout replaces the pod
+            workload.take(terms)
+            members.changed[workload] = None
+        return terms.local_queue
+
+    def _defer(self, workload: Workload, terms: Terms) -> list[str]:
+        """Keep an admitted Workload's new terms for its next admission. Returns what stays until then, in words."""
+        kept: list[str] = []
+        if terms.local_queue != workload.local_queue:
+            kept.append(f"the queue {printable(workload.local_queue)}")
+        if workload.priority_class and terms.priority_class in self._members.catalog.priorities:
+            self._set_class(workload, terms.priority_class)
+        elif terms.priority_class != workload.priority_class:
+            kept.append("its priority")
+        workload.next_terms = None if terms == workload.terms else terms
+        return kept
+
+    def _set_class(self, workload: Workload, name: str) -> None:
+        """Only a change from one class to another reaches an admitted Workload, so that a dumped priority stays."""
+        if workload.admitted_by and workload.priority_class not in ("", name):
+            if self._context.kinds.of_key(workload.key).kueue_keeps_priority:
+                self._warn_of_kept(workload.key, ["its priority"])
+                return
+            workload.priority = self._members.catalog.priorities.get(name, workload.priority)
+            self._queues.retry_beside(workload)
+        workload.priority_class = name
+
+    def _warn_of_kept(self, job: str, kept: list[str]) -> None:
+        self._context.tell(
+            f"{job}: Kueue has admitted it, so it keeps {' and '.join(kept)}; to change that, {_SUBMIT_AGAIN}"
+        )
+
+
+def _job_of(workload: Workload) -> str:
+    """A warning names the owner, so that all Workloads of a service share one."""
+    return workload.owner or workload.key
+
+
+def _stated_by(pod: Pod) -> tuple[object, ...]:
+    return pod.labels, pod.annotations, pod.priority, pod.group_key
