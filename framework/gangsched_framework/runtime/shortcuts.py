@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from itertools import filterfalse
 from typing import Any, NamedTuple
 
+from gangsched_framework.profile import POINTS
 from gangsched_framework.runtime.in_tree import is_in_tree_class
 
 _LOST = "_gangsched_lost_shortcuts"
@@ -28,7 +29,7 @@ class _Shortcut(NamedTuple):
 _SHORTCUTS = {
     "columns": _Shortcut(_NODE_METHODS, of_any_class=True),
     "score_pods": _Shortcut(("score_placement",), of_any_class=True),
-    "applies_to": _Shortcut((*_NODE_METHODS, "reserve", "permit")),
+    "applies_to": _Shortcut((*_NODE_METHODS, "reserve", "permit", "pre_bind")),
     "binds_always": _Shortcut(("bind",), replacement=False),
     "ignores_requests": _Shortcut(("columns",), replacement=False),
     "judges_pod_alone": _Shortcut(("pre_filter",)),  # see ``judge_has``
@@ -54,7 +55,21 @@ def safe_attributes(cls: type[Any]) -> dict[str, object]:
     for name in lost:
         if (replacement := _SHORTCUTS[name].replacement) is not None:
             attributes[name] = replacement
+    if overridden := _overridden_inert_points(cls):
+        attributes["inert"] = tuple(point for point in cls.inert if point not in overridden)
     return attributes
+
+
+def _overridden_inert_points(cls: type[Any]) -> set[str]:
+    """Return the extension points that a base class lists as ``inert``, and whose methods the class overrides."""
+    base = next((each for each in cls.__mro__ if "inert" in vars(each)), None)
+    if base is None or not isinstance(cls.inert, tuple | list | set | frozenset):
+        return set()
+
+    def is_overridden(method: str) -> bool:
+        return hasattr(base, method) and inspect.getattr_static(cls, method) is not inspect.getattr_static(base, method)
+
+    return {point for point, methods in POINTS.items() if point in cls.inert and any(map(is_overridden, methods))}
 
 
 def lost_shortcuts(plugin: object) -> Mapping[str, Override]:

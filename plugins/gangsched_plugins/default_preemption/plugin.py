@@ -26,12 +26,14 @@ class DefaultPreemption(LowerPriorityPreemption):
 
     name = names.DEFAULT_PREEMPTION
     pre_enqueue_scope = "tree"
+    inert: tuple[str, ...] = ("preEnqueue",)
     _may_read_clock = False
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
         super().__init__(args, handle)
         self._asynchronous = handle.feature_gates.get("SchedulerAsyncPreemption", False)
-        self.inert = () if self._asynchronous else ("preEnqueue",)
+        if self._asynchronous:
+            self.inert = ()
         self._gate = EvictionGate(handle)
 
     def export_state(self) -> State:
