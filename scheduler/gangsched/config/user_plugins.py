@@ -89,10 +89,16 @@ def unused_by_sessions(registry: Registry) -> list[str]:
     ]
 
 
-def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
-    """Raise ConfigurationError unless the plugins passed to ``Engine.load`` are those the saved configuration needs."""
+def enabled_plugins(config: SchedulerConfig) -> list[str]:
+    """Return the names of the plugins in the profiles and in Volcano's sessions."""
     enabled = [name for profile in config.profiles for name in profile.plugin_names()]
     enabled += config.volcano.plugins if config.volcano is not None else ()
+    return enabled
+
+
+def require_same_plugins(config: SchedulerConfig, registry: Registry) -> None:
+    """Raise ConfigurationError unless the plugins passed to ``Engine.load`` are those the saved configuration needs."""
+    enabled = enabled_plugins(config)
     for name in enabled:
         if name not in registry and name not in registry.session_plugins:
             raise ConfigurationError(
