@@ -41,3 +41,12 @@ def test_the_summary_says_that_a_precision_has_no_effect(request, monkeypatch, b
     request.getfixturevalue("gangsched_benchmark")(case="GangScheduling/2Nodes_1x2", rounds=7)
     assert ("no effect on gangsched_benchmark" in summary(request.config)) == bool(precision)
     assert benchmark.stats.stats.rounds == 7
+
+
+def test_a_wrong_keyword_leads_to_a_call_whose_result_says_per_pod(gangsched_benchmark):
+    with pytest.raises(GangschedError, match=r"gangsched_benchmark\(nodes, pods\).*GangScheduling/20Nodes_10x3"):
+        gangsched_benchmark(nodes=10)
+    result = gangsched_benchmark(case="GangScheduling/20Nodes_10x3", rounds=1)
+    assert repr(result) == f"<Outcome: pods=30, 30 bound, seconds={result.seconds:.3g} per pod>"
+    with pytest.raises(AttributeError, match="are per pod"):
+        _ = result.stats

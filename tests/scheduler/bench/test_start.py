@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from gangsched import GangschedError, GangschedWarning, engine_at
+from gangsched import Engine, GangschedError, GangschedWarning, engine_at, make_node
 from gangsched.config.policies import POLICIES
 from gangsched_framework.durations import SECOND
 from gangsched_framework.testing import make_pod, make_pod_group, make_pods
@@ -128,3 +128,22 @@ def test_pytest_rewrites_the_users_modules_and_not_the_engine(tmp_path):
     )
     done = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo", "volcano", "kueue"])
+def test_a_gang_counts_once_for_each_submission_and_not_for_a_retry(gangsched_benchmark, policy):
+    start = Engine(policy=policy)
+    start.apply(make_node("n").capacity(gpu=8, pods=110).obj())
+    gang = make_pod_group("train").min_count(4).obj(), make_pods(4).requests(gpu=1).in_group("train").obj()
+
+    def submit_five_times(fork):
+        fork.apply(make_pod("stuck").node_selector("no", "node").obj())
+        for _ in range(5):
+            fork.apply(gang)
+            an_hour(fork)
+            assert len(fork.bindings) == 4
+            fork.delete("train")
+
+    result = gangsched_benchmark(submit_five_times, start=start, rounds=1)
+    assert result.pods == 5 * 4 + 1
+    assert result.groups_per_second * result.seconds * result.pods == pytest.approx(5)

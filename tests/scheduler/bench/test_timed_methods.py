@@ -1,6 +1,7 @@
 """``by_plugin`` knows every method of a built-in plugin that the engine calls."""
 
 import inspect
+from functools import cache
 
 import pytest
 
@@ -81,3 +82,13 @@ def test_proportion_is_charged_with_its_water_filling(monkeypatch):
     timer.is_on = True
     engine.run_until("1m")
     assert sum(row.cpu_seconds for row in timer.rows() if row.plugin == "Proportion") == len(seconds) > 0
+
+
+@pytest.mark.parametrize("name", ["nodes_near", "free_space", "far_reaching", "entitlements"])
+def test_a_plugins_own_helper_is_not_wrapped(name):
+    body = {name: cache(lambda self: ()), "filter": lambda self, *_: getattr(self, name).cache_clear()}
+    timer = PluginTimer()
+    engine = timer.fork(busy(1, plugins=[type("Mine", (), body)]))
+    timer.is_on = True
+    engine.run_until("1m")
+    assert [row.extension_point for row in timer.rows() if row.plugin == "Mine"] == ["Filter"]
