@@ -146,3 +146,15 @@ def test_a_large_or_damaged_scenario_is_refused(rows, message):
 def test_a_long_scenario_is_stopped(monkeypatch, limit, value, message):
     monkeypatch.setattr(limits, limit, value)
     assert message in answer("cycle", {"rows": preset()})["problem"]["message"]
+
+
+def test_a_group_of_kubernetes_1_36_gains_no_field_that_it_cannot_have():
+    rows = imported("""
+{apiVersion: scheduling.k8s.io/v1alpha2, kind: PodGroup, metadata: {name: g},
+ spec: {schedulingPolicy: {gang: {minCount: 1}}}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: p},
+ spec: {schedulingGroup: {podGroupName: g}, containers: [{name: c, image: i}]}}
+""")
+    assert "workloadRef" not in ask("export", rows)["yaml"]
+    assert result([row("node", "n1", cpu=4), *rows]) == {"default/p": "n1"}
