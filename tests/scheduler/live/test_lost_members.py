@@ -243,3 +243,19 @@ def test_a_lost_member_stays_in_the_queue_of_its_group():
     live.remove("old-0")
     live.remove("old-1")
     assert bound(live) == ["new-0", "new-1"]
+
+
+@pytest.mark.parametrize("api", [COSCHEDULING, VOLCANO])
+@pytest.mark.parametrize("end", ["terminating", "succeeded", "deleted"])
+def test_a_gang_does_not_evict_with_the_priority_of_a_former_member(api, end):
+    former = member(api, "old", nodeName="n1", priority=100)
+    rivals = [pod(f"web-{index}", cpu=4, nodeName=f"n{index}", priority=50) for index in (2, 3)]
+    live = SteppedHost(*nodes(3), group(api, minimum=3), former, *rivals, preempt=True)
+    live.put(member(api, "new-0"))
+    if end == "deleted":
+        live.remove("old")
+    else:
+        live.put(live.get("old"), **(TERMINATING if end == "terminating" else {"status": succeeded(2)}))
+    live.put(member(api, "new-1"))
+    live.put(member(api, "new-2"))
+    assert (bound(live), live.evicted) == ([], [])
