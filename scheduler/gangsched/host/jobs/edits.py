@@ -2,6 +2,7 @@
 
 - ``begins_new_job`` and ``is_submitted_in_full`` say whether it begins a new job.
 - ``jobs_replaced_whole`` says which jobs a request ends by replacing their roots and all their pods.
+- ``is_created_again`` and ``leave_with_their_progress`` say whether it begins without progress.
 - ``lost_pod_replaced_by`` says which lost pod it replaces.
 - ``Durations`` says which duration applies.
 
@@ -11,7 +12,7 @@ figures.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sized
+from collections.abc import Callable, Container, Iterable, Iterator, Sized
 from typing import Any, Protocol, TypeVar
 
 from attrs import evolve
@@ -53,10 +54,22 @@ def begins_new_job(namesake: Member, group: Group) -> bool:
 
     A tree whose root alone is replaced, which is how an immutable field is changed, stays the same job.
     """
+    return is_created_again(namesake, group) and (isinstance(group, PodGroup) or not namesake.job.pods)
+
+
+def is_created_again(namesake: Member, group: Group) -> bool:
+    """Return whether the group takes the name of a job's root, and is no update of that root."""
     if namesake.group is None or namesake.parent is not None:
         return False
-    is_created_again = namesake.is_deleted or namesake.group.uid != group.uid
-    return is_created_again and (isinstance(group, PodGroup) or not namesake.job.pods)
+    return namesake.is_deleted or namesake.group.uid != group.uid
+
+
+def leave_with_their_progress(pods: Iterable[Pod], resuming: Container[str]) -> bool:
+    """Return whether a new root gets no progress from these pods, because they terminate with a cancelled job.
+
+    ``resuming`` has the keys of the victims whose replacements will go on with their work.
+    """
+    return all(pod.deleting and pod.key not in resuming for pod in pods if pod.node_name)
 
 
 def jobs_replaced_whole(leaving: Iterable[Pod | Group], records: _Records) -> list[Pod | Group]:

@@ -5,13 +5,13 @@ This is no part of that module, because the clock and the records import it.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import Protocol
 
 from attrs import evolve
 
 from gangsched.host.admission import Admission
-from gangsched.host.jobs.edits import Durations, begins_new_job
+from gangsched.host.jobs.edits import Durations, begins_new_job, is_created_again, leave_with_their_progress
 from gangsched.host.jobs.job_records import JobRecords
 from gangsched.host.observer import Observer, Observers
 from gangsched.host.time.clock import Clock
@@ -43,13 +43,14 @@ class TimedEdits:
         admission: Admission,
         records: JobRecords,
         clock: Clock,
+        victims: Container[str],
         statements: Statements,
         observers: Observers,
         create: Callable[[Pod], None],
         take_group: _TakeGroup,
     ) -> None:
         self._forest, self._admission, self._records, self._clock = forest, admission, records, clock
-        self._statements, self._observers = statements, observers
+        self._victims, self._statements, self._observers = victims, statements, observers
         self._create, self._take_group = create, take_group
         self.durations = Durations(clock, context, self._runs)
         self.is_history = False
@@ -95,6 +96,9 @@ class TimedEdits:
             self._clock.forget_lost_pods(group.key)
         if known is None or known.group is None or known.parent is not None or self.is_history:
             return group, False
+        resuming = self._victims if self._clock.resumes else ()
+        if is_created_again(known, group) and leave_with_their_progress(self.pods_below(group), resuming):
+            self._clock.drop_progress(group.key)
         group = self.durations.edited_root(known, group)
         return group, duration_of(group) != self.durations.of_root(known.group)
 

@@ -100,6 +100,9 @@ class Outcomes:
         self._end_pod(pod, PodEnd.JOB_ENDED if outcome.ended_roots and not tree_goes_on else PodEnd.LOST)
         if tree_goes_on and pod.workload is not None:
             self._clock.note_failed_part(pod.key, workload_key(pod))
+        has_group = pod.group_key is not None and self._forest.group(pod.group_key) is not None
+        if pod.status.phase == "Failed" and not pod.deleting and has_group and self._jobs.in_sessions(pod):
+            self._core.add(pod)  # without its failed pod, Volcano would admit the group again and keep room for it
         self._observers.call(Observer.lost, pod)
         if job is not None and job.is_end_final and not job.pods:
             self._clock.forget_lost_pods(job.root.key)

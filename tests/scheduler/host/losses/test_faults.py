@@ -78,7 +78,7 @@ def test_the_exit_code_chooses_the_rule():
 
 @pytest.mark.parametrize(
     ("event", "call", "outcome"),
-    [("PodFailed", "fail", (0, 2, 0)), ("PodEvicted", "fail", (1, 1, 0)), ("PodEvicted", "evict", (0, 2, 0))],
+    [("PodFailed", "fail", (0, 2, 0)), ("PodEvicted", "fail", (1, 0, 1)), ("PodEvicted", "evict", (0, 2, 0))],
 )
 def test_volcano_tells_a_failed_pod_from_an_evicted_one(event, call, outcome):
     engine = running(vcjob("a", 2, template(), policies=[{"event": event, "action": "RestartJob"}]))

@@ -3,7 +3,7 @@
 import pytest
 
 from gangsched import Engine
-from gangsched_framework.testing import make_node, make_pod
+from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 
 
 def pod(name, gpus, duration, limit):
@@ -23,3 +23,13 @@ def test_an_idle_tick_backfills_no_job_behind_overrunning_ones(call, nothing):
 
     engine.run_until("31m", lambda: engine.apply(pod("late", 4, "1m", "1m")))
     assert "default/filler" in engine.bindings
+
+
+@pytest.mark.parametrize("call", [Engine.apply, Engine.delete])
+def test_an_empty_request_in_a_callback_earns_no_retry(call):
+    engine = Engine()
+    engine.apply(make_node("n").capacity(gpu=2, pods=110).obj())
+    for name in "abcd":
+        engine.apply(make_pod_group(name).min_count(2).obj(), make_pods(2, name).requests(gpu=1).in_group(name).obj())
+    engine.on_report.append(lambda report: call(engine, []))
+    assert (len(engine.run()), engine.now) == (4, 0)
