@@ -147,4 +147,9 @@ def test_a_retry_that_ends_in_an_error_for_a_deleted_node_is_not_skipped(has_run
         engine.run()
         return engine.cluster.pods["default/p-0"].status.start_time
 
-    assert start(accelerators=True) == start(accelerators=False) > 20 * SECOND
+    started = start(accelerators=True)
+    assert started == start(accelerators=False)
+    if has_running_member:
+        assert started > 20 * SECOND
+    else:  # a lone pod waits for a node, and not for a timer
+        assert started == 20 * SECOND
