@@ -279,6 +279,7 @@ def test_a_grandchild_that_is_ready_last_completes_the_root() -> None:
 
 
 def test_lowering_min_group_count_of_the_root_wakes_the_tree() -> None:
+    # This differs on purpose: v1.37.2 sends no event for a composite group's lowered minimum.
     cluster = two_children()
     cluster.update_group(group("R", 1))
     assert set(cluster.where.values()) == {"active"}

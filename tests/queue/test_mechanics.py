@@ -640,6 +640,7 @@ def test_the_nomination_of_a_gated_pod_counts() -> None:
 
 
 def test_members_go_by_attempts_falling_then_time_then_name() -> None:
+    # This is the order of v1.37.2.
     cluster = Cluster()
     cluster.add_group(group("g", 1))
     cluster.add_pod(pod("b", "g"))
@@ -653,6 +654,7 @@ def test_members_go_by_attempts_falling_then_time_then_name() -> None:
 
 
 def test_signatures_play_no_part_but_priority_does() -> None:
+    # v1.37.2 does not order members by their signatures either.
     cluster = Cluster()
     cluster.add_group(group("g", 1))
     cluster.add_pod(pod("a", "g"))
