@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from attrs import define, field
 
+from gangsched_framework.accounting.owners import Owner
 from gangsched_framework.accounting.vectors import Vector
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey, Pod, PodSpec, Queue
@@ -109,6 +110,8 @@ class Moved:
     """Maps each such tenant to True if it may also have more room than before."""
     jobs: dict[EntityKey, None]
     branches: dict[Branch, None]
+    owners: Collection[Owner] = ()
+    """The controllers whose waiting pods all have a new share. ``jobs`` does not list those pods."""
 
     def note(self, tenant: str, grew: bool) -> None:
         """Note that a tenant's key may have changed. ``grew`` is True if it or a queue below it may have more room."""

@@ -21,6 +21,7 @@ from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
 from gangsched_queue.entities import Entity
 from gangsched_queue.fair.least_request import least_request_of
+from gangsched_queue.fair.sibling_lines import SiblingLines
 from gangsched_queue.fair.tenant_order import tenant_order_for
 from gangsched_queue.stores.entity_heap import EntityHeap, HeapEntry
 
@@ -112,9 +113,8 @@ class FairTenants:
         self._shares = shares
         self._order = shares.order
         self._forest = forest
-        self._job_key: Callable[[Entity], Key] = shares.order.job_key
-        if prefix is not None:
-            self._job_key = lambda entity: prefix(entity) + shares.order.job_key(entity)
+        self._lines = SiblingLines(shares.order, prefix)
+        self._job_key = self._lines.entering_key
         self.entities: dict[EntityKey, Entity] = {}
         """In the order in which they were added."""
         self._class_of: dict[EntityKey, _Class] = {}
@@ -164,6 +164,8 @@ class FairTenants:
         for key in moved.jobs:
             if key in self.entities:
                 self._stale[key] = None
+        if moved.owners:
+            self._lines.note(moved.owners)
         for name, grew in moved.tenants.items():
             tenant = self._tenants.get(name)
             if tenant is not None:
@@ -194,6 +196,8 @@ class FairTenants:
         (_, key, entity), cls = found
         del self.entities[key], self._class_of[key]
         cls.entities.pop()
+        if key in self._lines.places:
+            self._lines.leave(key)
         self._sync(cls)
         return entity
 
@@ -208,7 +212,16 @@ class FairTenants:
         """The pop order if the shares stayed as they are. It includes the entities that are held back."""
         self._apply_changes()
         tenants = sorted(self._tenants.values(), key=lambda tenant: self._order.tenant_key(tenant.name))
-        return [entity for tenant in tenants for entity in _in_tenant_order(tenant)]
+        return [entity for tenant in tenants for entity in self._in_tenant_order(tenant)]
+
+    def _in_tenant_order(self, tenant: _Tenant) -> list[Entity]:
+        entities = [entity for cls in tenant.classes.values() for entity in cls.entities]
+        return sorted(entities, key=lambda entity: (self._true_key(entity), entity.key))
+
+    def _true_key(self, entity: Entity) -> Key:
+        if entity.key in self._lines.places:
+            return self._lines.true_key(entity)
+        return self._class_of[entity.key].entities.order_of(entity.key)
 
     def _first(self) -> _Head | None:
         self._apply_changes()
@@ -233,6 +246,16 @@ class FairTenants:
             stale, self._stale = self._stale, {}
             for key in stale:
                 self._place(self.entities[key])
+        if self._lines.changed:
+            self._follow_lines()
+
+    def _follow_lines(self) -> None:
+        """Give the first pod of each line of siblings its true key."""
+        for entity, key in self._lines.new_keys():
+            cls = self._class_of[entity.key]
+            cls.entities.remove(entity.key)
+            cls.entities.enter(entity, key)
+            cls.tenant.sync(cls)
 
     def _place(self, entity: Entity) -> None:
         """Put the entity in its class, under its current sort key."""
@@ -241,7 +264,7 @@ class FairTenants:
         requested = (self._requested(entity), entity.priority)
         cls = self._class_of.get(key)
         if cls is not None:
-            stays = cls.requested == requested and cls.tenant.name == name
+            stays = cls.requested == requested and cls.tenant.name == name and key not in self._lines.places
             if stays and cls.entities.order_of(key) == self._job_key(entity):
                 return
             self._leave(key, cls)
@@ -252,14 +275,18 @@ class FairTenants:
         if cls is None:
             cls = tenant.classes[requested] = _Class(tenant, requested, EntityHeap(self._job_key))
         self._class_of[key] = cls
-        cls.entities.enter(entity)
-        if cls.head is None or (cls.entities.order_of(key), key) < cls.head[0]:
+        sort_key = self._job_key(entity)
+        cls.entities.enter(entity, sort_key)
+        self._lines.join((sort_key, key, entity), cls)
+        if cls.head is None or (sort_key, key) < cls.head[0]:
             tenant.sync(cls)
             if tenant.heads and name not in self._tenant_order:
                 self._tenant_order.put(name)
 
     def _leave(self, key: EntityKey, cls: _Class) -> None:
         cls.entities.remove(key)
+        if key in self._lines.places:
+            self._lines.leave(key)
         self._sync(cls)
 
     def _sync(self, cls: _Class) -> None:
@@ -281,7 +308,8 @@ class FairTenants:
             entity = self.entities[key]
             assert cls.tenant is self._tenants[self._order.tenant_of(entity)], f"{key}: tenant"
             assert cls is cls.tenant.classes[self._requested(entity), entity.priority], f"{key}: next pod"
-            assert cls.entities.order_of(key) == self._job_key(entity), f"{key}: order"
+            if key not in self._lines.places or self._lines.leads(key):
+                assert cls.entities.order_of(key) == self._lines.true_key(entity), f"{key}: order"
         for tenant in self._tenants.values():
             self._check_tenant(tenant)
         self._tenant_order._check()
@@ -303,8 +331,3 @@ class FairTenants:
                 heads.append(cls.head)
         assert tenant.heads == sorted(heads)
         assert tenant.held_back.keys() <= tenant.classes.keys()
-
-
-def _in_tenant_order(tenant: _Tenant) -> list[Entity]:
-    entries = [(cls.entities.order_of(e.key), e.key, e) for cls in tenant.classes.values() for e in cls.entities]
-    return [entity for _, _, entity in sorted(entries, key=lambda entry: entry[:2])]

@@ -77,6 +77,11 @@ class LaneTree:
         self._relist(self._leaves[lane.traits] if lane.entries else self._leaves.pop(lane.traits))
         return estimate
 
+    def replace(self, lane: Lane, old: Entry, new: Entry) -> None:
+        """Move a job within its lane."""
+        lane.add(new, lane.remove(old))
+        self._relist(self._leaves[lane.traits])
+
     def rekey(self, entry_of: Callable[[Entry], Entry]) -> None:
         """Replace the entry of every job."""
         for leaf in self._leaves.values():
