@@ -8,7 +8,7 @@ from gangsched.host.kueue.pod_sets import is_group, requests_of
 from gangsched.host.kueue.workload import Terms, Workload
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.reading.marks import KUEUE_DEFAULT_QUEUE
-from gangsched_framework.objects import Pod
+from gangsched_framework.objects import Group, Pod
 
 _SUBMIT_AGAIN = "delete it and apply it again"
 
@@ -19,6 +19,14 @@ class Edits(UsesParts):
     def note(self, workload: Workload) -> None:
         if not self._members.is_from_cluster(workload):
             self._members.edited.setdefault(workload.key, False)
+
+    def note_group(self, group: Group) -> None:
+        workloads = self._members.workloads
+        root = group.key
+        if root not in workloads and group.parent_key is not None:
+            root = self._api.jobs.core.world.forest.root(root) or root
+        if root in workloads:
+            self.note(workloads[root])
 
     def note_job(self, key: str) -> None:
         """The job's manifest was applied. Its pods have not changed yet."""
@@ -34,9 +42,15 @@ class Edits(UsesParts):
             if members.is_from_cluster(whole):  # it keeps the priority and size that the cluster gave it
                 whole.local_queue = marks.local_queue or whole.local_queue
                 self._set_class(whole, marks.class_for(whole))
-        own = [each for each in workloads if not members.is_from_cluster(each)]
+        own = [each for each in workloads if members.take_manifest(each) and not members.is_from_cluster(each)]
         if admitted := next((each for each in own if each.admitted_by), None):
             self._keep_labels(key, admitted)
+        elif marks.local_queue and self._context.kinds.of_key(key).kueue_quota == "pod by pod":
+            # Kueue copies a new queue label to the template, so a rollout replaces the pods and their Workloads.
+            for moved in (each for each in own if each.local_queue != marks.local_queue):
+                self._queues.dequeue(moved)
+                members.renew(moved)
+                members.changed[moved] = None
         for workload in own:
             self.note(workload)
 
@@ -66,8 +80,8 @@ class Edits(UsesParts):
         workload, pod_set = members.of_pod[pod.key]
         known = self._api.admission.pod(pod.key)
         has_new_requests = pod.spec is not pod_set.spec and requests_of(pod.spec) != pod_set.requests
-        is_edited = has_new_requests or (known is not None and _stated_by(known) != _stated_by(pod))
-        if not is_edited or has_server_uid(pod) or members.is_from_cluster(workload):
+        is_updated = known is not None and not (workload.admitted_by and _stated_by(known) == _stated_by(pod))
+        if not (has_new_requests or is_updated) or has_server_uid(pod) or members.is_from_cluster(workload):
             return False
         self.note(workload)
         if workload.admitted_by:
@@ -96,12 +110,11 @@ class Edits(UsesParts):
                 kept.append("the quota of its old requests")
             if kept and not is_readmitted:
                 self._warn_of_kept(_job_of(workload), kept)
-        elif terms != workload.terms:
-            self._queues.dequeue(workload)
-            is_replica = self._context.kinds.of_key(workload.owner).kueue_quota == "pod by pod"
-            if is_replica and origin.has_queue_label and terms.local_queue != workload.local_queue:
-                members.renew(workload)  # Kueue copies the label to the template, so a rollout replaces the pod
-            workload.take(terms)
+            return terms.local_queue
+        before = workload.terms, workload.shape()
+        workload.take(terms)
+        members.allow_partial_admission(workload)  # a group's minimum may have changed
+        if (terms, workload.shape()) != before:
             members.changed[workload] = None
         return terms.local_queue
 
@@ -114,6 +127,8 @@ class Edits(UsesParts):
             self._set_class(workload, terms.priority_class)
         elif terms.priority_class != workload.priority_class:
             kept.append("its priority")
+        elif terms.pod_priority != workload.pod_priority and workload.count == workload.size:
+            kept.append("its priority")  # with fewer pods, another may only have become the first
         workload.next_terms = None if terms == workload.terms else terms
         return kept
 

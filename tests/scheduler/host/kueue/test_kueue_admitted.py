@@ -1,0 +1,182 @@
+"""An admitted job gets more pods, loses some, or ends."""
+
+import pytest
+from attrs import evolve
+
+from gangsched_framework.testing import make_composite_pod_group, make_pod
+from tests.kueue_manifests import (
+    cluster,
+    configuration,
+    flavor,
+    host,
+    job,
+    placing_flavor,
+    queue,
+    queued,
+    template,
+    topology,
+)
+from tests.scheduler.host.kueue.lives import bound, gang, preset, warned
+from tests.scheduler.host.kueue_objects import group_pod, pytorch, unlabelled
+
+TIMEOUTS = configuration(waitForPodsReady={"timeout": "100s", "recoveryTimeout": "100s"})
+
+
+def tree():
+    """Two of its three children are enough."""
+    objects = [make_composite_pod_group("a").min_group_count(2).obj()]
+    for name, size in (("a-x", 1), ("a-y", 2), ("a-z", 1)):
+        group, *pods = gang(name, size)
+        objects += [evolve(group, parent_name="a"), *pods]
+    return objects
+
+
+# --- more pods --------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("seconds", [0, 15])
+def test_a_gang_may_arrive_pod_by_pod(seconds):
+    engine = preset(gpus=6)
+    for each in gang("a"):
+        bound(engine, each, seconds=seconds)
+        engine = engine.fork()
+    assert bound(engine, gang("b", 3), gang("c", 2)) == {"a": 4, "c": 2}
+    assert (engine.evicted, engine.warnings) == ({}, [])
+
+
+@pytest.mark.parametrize("order", [list, reversed])
+def test_a_tree_may_arrive_object_by_object(order):
+    engine = preset()
+    for each in order(tree()):
+        engine.apply(each)
+    assert bound(engine) == {"a": 4}
+
+
+def test_a_gang_that_has_no_node_may_swap_a_pod():
+    *first, last = gang("a")
+    engine = preset(first, last)
+    engine.delete(last)
+    assert bound(engine, last) == {"a": 4}
+
+
+@pytest.mark.parametrize("objects", [gang("a"), tree()])
+def test_a_timeout_before_the_last_pod_is_warned_of(objects):
+    engine = preset()
+    assert bound(engine, objects[:3], seconds=3600) == {}
+    assert warned(engine, "before all its pods had come") == 1
+    assert bound(engine, objects) == {"a": 4}
+
+
+def test_a_scale_up_that_deletes_bare_pods_is_warned_of():
+    engine, (group, *pods) = preset(gpus=8), gang("a")
+    bound(engine, group, pods)
+    assert bound(engine, make_pod("a-late").requests(gpu=1).in_group("a").obj()) == {}
+    assert warned(engine, "deletes its bare pods") == 1
+    assert bound(engine, pods) == {"a": 5}
+
+
+@pytest.mark.parametrize("minimum", [None, 1])
+def test_a_job_grows_back(minimum):
+    engine, manifest = cluster(queue("x", 8)), job("a", "x", completions=20, minimum=minimum)
+    for size in (4, 2, 4):
+        manifest["spec"]["parallelism"] = size
+        assert bound(engine, manifest) == {"a": size}
+    assert engine.warnings == []
+
+
+def test_a_volcano_job_grows_back_under_the_preset():
+    engine = preset()
+    for size in (4, 2, 4):
+        tasks = [{"name": "w", "replicas": size, "template": template()}]
+        manifest = unlabelled(queued("batch.volcano.sh/v1alpha1", "Job", "a", "", tasks=tasks))
+        assert bound(engine, manifest) == {"a": size}
+
+
+def test_the_replacement_of_a_deleted_pod_evicts_no_running_job():
+    engine = cluster(queue("x", 4), policy="kueue")
+    bound(engine, job("a", "x", 4, completions=20))
+    engine.delete("pod/a-00000")
+    engine = engine.fork()
+    engine.finish("pod/a-00001")
+    assert bound(engine)["a"] >= 3
+    assert engine.evicted == {}
+
+
+def test_a_grown_job_goes_last():
+    engine = cluster(queue("x", 4, queueingStrategy="StrictFIFO"))
+    assert bound(engine, job("a", "x", 3, completions=20), job("b", "x", 2)) == {"a": 3}
+    assert bound(engine, job("a", "x", 6, completions=20)) == {"b": 2}
+
+
+def test_built_pods_before_the_queues_are_warned_of():
+    pod = make_pod("p").requests(gpu=1).label("kueue.x-k8s.io/queue-name", "x").obj()
+    assert warned(preset(pod, policy="kube"), "Kueue's queues are not in the input") == 1
+    assert preset(pod, flavor(), queue("x", 1), policy="kube").warnings == []
+
+
+# --- lost pods --------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("verb", ["fail", "evict", "delete"])
+def test_a_pod_group_keeps_a_lost_pods_quota_until_the_recovery_timeout(verb):
+    engine = cluster(TIMEOUTS, queue("x", 2))
+    bound(engine, group_pod("g-0"), group_pod("g-1"), job("b", "x"))
+    getattr(engine, verb)("pod/g-0")
+    assert bound(engine) == {"g": 1}
+    assert bound(engine.fork(), group_pod("g-2"), seconds=200) == {"g": 2}
+    assert bound(engine.fork(), seconds=200) == {"b": 1}
+    getattr(engine, verb)("pod/g-1")
+    assert bound(engine) == {"b": 1}
+
+
+def test_a_pod_group_returns_the_quota_of_a_pod_that_has_succeeded():
+    engine = cluster(TIMEOUTS, queue("x", 2))
+    bound(engine, group_pod("g-0"), group_pod("g-1"), job("b", "x"))
+    engine.finish("pod/g-0")
+    assert bound(engine, seconds=200) == {"g": 1, "b": 1}
+
+
+def test_a_recorded_pod_group_does_not_time_out_for_a_lost_pod():
+    engine, pods = cluster(TIMEOUTS, queue("x", 2)), [group_pod("g-0"), group_pod("g-1")]
+    for pod in pods:
+        pod["metadata"]["annotations"]["gangsched.dev/recorded-wait"] = "0"
+    bound(engine, pods)
+    engine.evict("pod/g-0")
+    assert bound(engine, seconds=200) == {"g": 1}
+
+
+def test_a_gang_under_the_preset_replaces_a_failed_pod():
+    engine, objects = preset(), gang("a")
+    bound(engine, objects, gang("b", 1))
+    engine.fail(objects[-1])
+    assert bound(engine, make_pod("a-new").requests(gpu=1).in_group("a").obj()) == {"a": 4}
+
+
+# --- successes and ends -----------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("size", [{"pods": 4}, {"pods": 30, "minimum": 1}])
+def test_succeeded_pods_count_towards_a_jobs_readiness(size):
+    manifest = job("a", "x", completions=30, seconds=80, **size)
+    engine = cluster(TIMEOUTS, queue("x", 4), manifest, gpus=3, finish_by_duration=True)
+    engine.run()
+    assert (engine.job_state("job/a"), engine.evicted) == ("complete", {})
+
+
+def test_too_few_successes_do_not_make_a_job_ready():
+    engine = cluster(TIMEOUTS, queue("x", 4), job("a", "x", 4, completions=30), gpus=2)
+    bound(engine)
+    engine.finish("pod/a-00000")
+    assert bound(engine, seconds=100) == {}
+
+
+@pytest.mark.parametrize("flavors", [[flavor()], [topology(), placing_flavor()]])
+def test_a_failed_job_returns_its_quota_though_its_other_pods_stay(flavors):
+    pod = template()
+    pod["spec"]["containers"][0]["name"] = "pytorch"
+    manifest = pytorch(pod, pod, workers=2, runPolicy={"cleanPodPolicy": "None"})
+    manifest["spec"]["pytorchReplicaSpecs"]["Worker"]["restartPolicy"] = "Never"
+    engine = cluster(host("b-r-h", 5), gpus=0)
+    assert bound(engine, flavors, queue("x", 3), manifest, job("b", "x", 3)) == {"t": 3}
+    engine.fail("pod/t-worker-0")
+    assert bound(engine) == bound(engine.fork(), seconds=3600) == {"t": 2, "b": 3}
