@@ -8,6 +8,7 @@ import io
 import re
 import zlib
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from itertools import chain, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, TextIO, cast
@@ -181,6 +182,22 @@ def sha256_of(path: str | Path) -> str:
     """SHA-256 of a file's raw bytes."""
     with Path(path).open("rb") as stream:
         return hashlib.file_digest(stream, "sha256").hexdigest()
+
+
+def has_more_text(path: str, most: int) -> bool:
+    """Return whether a file's stripped lines are sure to have over ``most`` characters. A pipe cannot be measured.
+
+    This reads whole blocks, which is many times faster than ``TraceText``. It leaves every error to that class.
+    """
+    if path == STDIN or not Path(path).is_file():
+        return False
+    read = stripped = 0
+    with suppress(OSError, EOFError, zlib.error, UnicodeError, InputError), Path(path).open("rb") as file:
+        stream = _as_text(_Digested(file), path)
+        while stripped <= most and read <= LARGEST_TABLE and (block := stream.read(_BLOCK)):
+            read += len(block)
+            stripped += len("\n".join(map(str.strip, block.rstrip().split("\n"))))
+    return stripped > most
 
 
 def _open(complaints: Complaints) -> _Digested:

@@ -1,5 +1,6 @@
 """An event trace gives the same result in every form that has one meaning, and a clear error in the others."""
 
+import gzip
 import json
 from datetime import UTC, datetime, timedelta
 
@@ -12,6 +13,7 @@ from attrs import evolve
 from gangsched import GangschedError, replay_trace
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
+from gangsched.traces.tables.files import json_records
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, update
 from tests.scheduler.why.manifests import job, with_meta
@@ -91,6 +93,21 @@ def test_a_form_that_is_read_whole_has_a_limit(saved, monkeypatch, limit, form, 
     monkeypatch.setattr(f"gangsched.traces.{limit}", 100)
     with pytest.raises(GangschedError, match=message):
         waits(saved(form([HEADER, *EVENTS])))
+
+
+def test_a_gzipped_array_beyond_the_limit_is_refused_after_its_first_lines(tmp_path, monkeypatch):
+    text, path = json.dumps([HEADER, *EVENTS], indent=4), tmp_path / "events.json.gz"
+    path.write_bytes(gzip.compress(text.encode()))
+    size = len("\n".join(map(str.strip, text.splitlines())))
+    monkeypatch.setattr(json_records, "_MEASURED_AFTER_LINES", 3)
+    monkeypatch.setattr(json_records, "MOST_TEXT", size)
+    assert waits(path) == WAITS
+
+    monkeypatch.setattr(json_records, "MOST_TEXT", size - 1)
+    lines = enumerate(text.splitlines(), start=1)
+    with pytest.raises(GangschedError, match="too large a list"):
+        json_records.joined(lines, Complaints(str(path)))
+    assert next(lines)[0] == 5
 
 
 def test_a_dataframe_and_its_records_are_traces():

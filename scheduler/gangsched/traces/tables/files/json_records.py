@@ -12,6 +12,7 @@ from typing import Any
 from gangsched.documents.errors import describe, found, invalid
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.native.json_lines import parse_line, without_twins
+from gangsched.traces.reading import has_more_text
 from gangsched.traces.tables.columns import count_known
 from gangsched.traces.tables.files.rows import Line, Row, Table
 from gangsched.traces.tables.reader import MOST_ROWS
@@ -19,6 +20,9 @@ from gangsched_framework.errors import InputError
 
 MOST_KEYS = 200
 MOST_TEXT = 256 * 2**20
+
+_MEASURED_AFTER_LINES = 100_000
+"""A longer file is measured at once, since it can take a minute to reach ``MOST_TEXT`` line by line."""
 
 _GAP = re.compile(r"[\s,]*")
 _DOCUMENT_KEYS = ("nb_res", "profiles", "subtime", "jobs", "Jobs", "RECORDS", "meta", "traceEvents")
@@ -71,11 +75,11 @@ def line_items(lines: Iterator[Line], complaints: Complaints) -> Items:
 def joined(lines: Iterator[Line], complaints: Complaints) -> str:
     """Join the lines into one text, with blank lines added so that each keeps its line number."""
     text, last = StringIO(), 1
-    for number, line in lines:
+    for count, (number, line) in enumerate(lines):
         text.write("\n" * (number - last) + line.strip())
         last = number
-        if text.tell() > MOST_TEXT:
-            raise complaints.at(number, found("too large a list", f"{MOST_TEXT // 2**20} MiB of JSON; split it"))
+        if text.tell() > MOST_TEXT or (count == _MEASURED_AFTER_LINES and has_more_text(complaints.path, MOST_TEXT)):
+            raise complaints.at(0, found("too large a list", f"{MOST_TEXT // 2**20} MiB of JSON; split it"))
     return text.getvalue()
 
 
