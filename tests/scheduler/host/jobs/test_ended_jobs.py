@@ -133,6 +133,16 @@ def test_a_volcano_job_retries_a_pod_if_it_says_so(spec):
     assert (engine.job_state("j"), len(engine.bindings)) == ("active", 2)
 
 
+@pytest.mark.parametrize(("earlier", "state"), [(0, "active"), (1, "failed")])
+def test_the_failures_that_a_dump_reports_count(earlier, state):
+    labels = {"volcano.sh/job-name": "j", "volcano.sh/task-spec": "worker"}
+    meta = owned_by("batch.volcano.sh/v1alpha1", "Job", "j") | {"labels": labels}
+    pods = [dumped(pod(f"on-{name}", meta=meta, nodeName=name), phase="Running") for name in "ab"]
+    engine = ran(*NODES, dumped(vcjob("j", 3, minAvailable=2), failed=earlier), *pods)
+    engine.fail("on-a")
+    assert engine.job_state("j") == state
+
+
 def test_a_volcano_job_with_one_duration_does_not_stall_below_its_minimum():
     engine = at(started(*NODES, with_meta(vcjob("j", minSuccess=1), **lasting(100))), 10)
     engine.fail("j-worker-0")
