@@ -136,3 +136,25 @@ def test_the_example_policies(monkeypatch):
     pods = [example["pod_of"](1000, 1, *gpus) for gpus in [(1, 300), (1, 700), (1, 1000), (2, 1000)]]
     found = {each.name: example["allocation"](each, [(16_000, 99, 2)] * 40, pods, 1) for each in example["PUBLISHED"]}
     assert 60 < found["Random"] < min(found["BestFit"], found["FGD"]) <= 100
+
+
+def nodes_of_victims(engine, running, gang):
+    engine.apply(part(f"notebook-{number:02}", milli).obj() for number, milli in enumerate(running))
+    engine.run()
+    before = dict(engine.bindings)
+    engine.apply(make_pod_group("serve").min_count(len(gang)).priority(5).obj())
+    engine.apply(
+        part(f"serve-{number}", milli).priority(5).in_group("serve").obj() for number, milli in enumerate(gang)
+    )
+    engine.run()
+    assert sum("serve" in key for key in engine.bindings) == len(gang)
+    return [before[key] for key in engine.evicted]
+
+
+def test_a_preempting_gang_shares_a_gpu_with_the_pods_that_it_need_not_evict():
+    assert nodes_of_victims(cluster(1), running=[250] * 4, gang=[250] * 2) == ["n0", "n0"]
+
+
+def test_a_gang_that_needs_one_node_evicts_on_no_other():
+    running = [500, 250, 300, 200, 500, 250, 300, 300, 500, 500, 200]
+    assert len(set(nodes_of_victims(cluster(2, 2), running, gang=[300] * 3))) == 1

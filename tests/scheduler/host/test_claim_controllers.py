@@ -23,7 +23,7 @@ from tests.claim_manifests import (
     storage_class,
     stored,
 )
-from tests.scheduler.why.manifests import dumped
+from tests.scheduler.why.manifests import dumped, owned_by
 
 
 def volumes(engine):
@@ -231,3 +231,29 @@ def test_a_claim_is_deallocated_only_as_the_scheduler_saw_it(change, enabled, le
     fields = {"claim": seen.key, "claim_uid": seen.uid, "reserved_for": seen.reserved_for}
     engine.host.carry_out([DeallocateClaim(**fields | change)])
     assert devices_of(engine, "c") == left
+
+
+def test_each_next_pod_gets_a_new_volume_in_place_of_a_dumped_ephemeral_one():
+    meta = owned_by("v1", "Pod", "p") | {"annotations": {"pv.kubernetes.io/bind-completed": "yes"}}
+    own = dumped(pvc("p-tmp", "fast", meta=meta, volumeName="v"), phase="Bound")
+    disk = pv("v", "n1", storageClassName="fast", persistentVolumeReclaimPolicy="Delete", **reserved_for("p-tmp"))
+    engine = cluster(storage_class("fast"), dumped(disk, phase="Bound"), own, dumped(ephemeral_pod()))
+    assert outcome(engine) == "n1"
+    for host in ("n2", "n1"):
+        engine.delete("pod/p")
+        replacement = ephemeral_pod()
+        replacement["spec"]["nodeSelector"] = {HOST: host}
+        engine = engine.fork()
+        engine.apply(replacement)
+        assert (outcome(engine), list(volumes(engine).values())) == (host, [("Bound", "default/p-tmp")])
+
+
+@pytest.mark.parametrize("volume_comes_first", [True, False])
+@pytest.mark.parametrize(("size", "host"), [(5, "n3"), (4, "n1")])
+def test_a_suitable_volume_that_names_a_claim_waits_for_no_consumer(volume_comes_first, size, host):
+    engine = cluster(storage_class("fast"))
+    pair = [pv("v", "n3", size, storageClassName="fast", **reserved_for("c")), pvc("c", "fast", size=5)]
+    for each in pair if volume_comes_first else reversed(pair):
+        engine.apply(each)
+    engine.apply(pod("p", pvcs=["c"]))
+    assert outcome(engine) == host

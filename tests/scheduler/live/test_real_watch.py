@@ -7,9 +7,10 @@ from contextlib import closing
 import pytest
 
 from gangsched import Engine
+from tests import claim_manifests as claims
 from tests.docs.pages import blocks
 from tests.scheduler.live.control_plane import ABSENT, INSTALLED, PODS, ControlPlane, eventually
-from tests.scheduler.why.manifests import job, node, pod, priority_class, template, with_meta
+from tests.scheduler.why.manifests import as_list, job, node, pod, priority_class, template, with_meta
 
 pytestmark = pytest.mark.skipif(not INSTALLED, reason=ABSENT)
 
@@ -73,6 +74,45 @@ def test_the_service_counts_what_fits_as_the_cluster_changes(cluster):
     cluster.start_api_server()
     cluster.create(node("n3"))
     becomes(4)
+
+
+LIST_AGAIN = """
+import json, sys
+from kubernetes import client, config
+from mirror import Mirror
+
+Mirror._follow = lambda *_: None  # as if every watch were broken
+api = config.new_client_from_config()
+mirror, core, known = Mirror(api), client.CoreV1Api(api), {}
+mirror.engine.apply(json.loads(sys.argv[1]))
+
+
+def copies_after_listing():
+    mirror._list(core.list_pod_for_all_namespaces, known)
+    return mirror.how_many_fit(json.loads(sys.argv[2]))
+
+
+copies = [copies_after_listing(), copies_after_listing()]
+core.delete_namespaced_pod("holder", "default", grace_period_seconds=0)
+print([*copies, copies_after_listing()])
+"""
+
+
+def test_listing_again_frees_only_the_devices_of_pods_that_are_gone(cluster):
+    (cluster.folder / "mirror.py").write_text(blocks(GUIDE, "python")[0])
+    device_class = claims.manifest(claims.RESOURCE, "DeviceClass", "gpu", spec={})
+    one_gpu = claims.gpus("n1", 0, pool={"name": "n1", "generation": 1, "resourceSliceCount": 1})
+    objects = [device_class, one_gpu, claims.claim_template("one"), claims.claim("held")]
+    (cluster.folder / "devices.json").write_text(as_list(objects))
+    cluster.kubectl("create", "-f", str(cluster.folder / "devices.json"))
+    cluster.create(node("n1"), claims.pod("holder", claims=["held"]))
+    eventually(lambda: "holder" in cluster.bindings())
+    devices = cluster.kubectl("get", "deviceclasses,resourceslices,resourceclaimtemplates,resourceclaims", "-o", "json")
+
+    command = [sys.executable, "-c", LIST_AGAIN, devices, json.dumps(claims.pod("next", template="one"))]
+    service = cluster.spawn(command, KUBECONFIG=cluster.kubeconfig("admin"))
+    assert service.wait(120) == 0, service.log.read_text()
+    assert service.log.read_text().splitlines()[-1] == "[0, 0, 1]"
 
 
 def answers(engine):

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from gangsched import engine_at, make_node, replay_trace, to_manifest
 from gangsched.documents.errors import describe
 from gangsched.manifests import Decoder, InputError
 from gangsched.traces.cluster.nodes import named_nodes, nodes_of, read_nodes
@@ -137,3 +138,18 @@ def test_manifests_without_a_node_draw_a_warning(tmp_path):
     decoder = Decoder()
     assert read_nodes(str(tmp_path / "nodes.yaml"), decoder) == []
     assert list(decoder.warnings) == [f"{tmp_path / 'nodes.yaml'}: the file holds no Node, so --nodes adds none"]
+
+
+def test_a_shape_offers_huge_pages():
+    (node,) = nodes_of("1x8gpu,hugepages-1Gi=16Gi")
+    assert node.allocatable.scalars["hugepages-1Gi"] == 16 * GI
+
+
+def test_a_list_of_nodes_may_mix_shapes_manifests_and_objects(tmp_path):
+    first, second = (make_node(name).capacity(cpu=96, memory="1Ti", pods=9, gpu=8).obj() for name in ("node-1", "own"))
+    nodes = ["2x8gpu", to_manifest(first), second]
+    jobs = [{"name": "train", "submit": 0, "duration": 60, "gpus": 32}]
+    assert sorted(engine_at(jobs, 1, nodes, quiet=True).cluster.nodes) == ["node-1", "node-2", "node-3", "own"]
+    assert replay_trace(jobs, nodes, out=tmp_path / "run", quiet=True).jobs[0]["finished"] == 60
+    with pytest.raises(InputError, match="own is listed twice"):
+        replay_trace(jobs, [*nodes, second], quiet=True)
