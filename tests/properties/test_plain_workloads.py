@@ -111,6 +111,17 @@ def test_two_late_workloads_split_what_their_queue_reclaims():
     assert held(engine, "abc") == [4, 4, 8]
 
 
+def test_nominated_pods_count_while_their_victims_terminate():
+    trace = [
+        {"gangsched_trace": 1},
+        {"t": 0, "add": [node(cpu=16), make_queue("late").obj(), workload("c", size=16)]},
+        {"t": 10, "add": [workload(name, queue="late") for name in "ab"]},
+    ]
+    result = replay_trace(trace, policy="drf", plugins=["Reclaim"], grace="30s", until="1h", quiet=True)
+    late_starts = [pod["workload"][-1] for pod in result.pods if pod["bound"]]
+    assert (late_starts.count("a"), late_starts.count("b")) == (4, 4)
+
+
 def elastic_group(name):
     return [make_pod_group(name).min_count(1).obj(), *make_pods(8, name).requests(cpu=1).in_group(name).obj()]
 
@@ -240,6 +251,8 @@ def story(engine, seed):
 
     def note(report):
         seen.append((report.time, {pod: verdict.node for pod, verdict in report.pods.items()}))
+        if (backlog := engine.core.queue.waiting.backlog) is not None:  # a skipped retry counts as a rejection
+            seen.append(sorted(job.key for job in backlog.rejected()))
 
     engine.on_report.append(note)
     engine.apply(node(cpu=16, memory="32Gi"), make_queue("other").obj())
