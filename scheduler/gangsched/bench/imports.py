@@ -8,6 +8,8 @@ from pkgutil import walk_packages
 
 import numpy.ma  # noqa: F401 - numpy imports it in the first call of `unique`, which even a built-in case makes
 
+from gangsched.manifests.reading import shapes
+
 _PACKAGES = ("gangsched.engine", "gangsched.host", "gangsched.manifests", "gangsched_plugins", "gangsched_queue")
 
 
@@ -22,3 +24,4 @@ def import_deferred_modules() -> None:
         for module in walk_packages(import_module(package).__path__, prefix=f"{package}."):
             import_module(module.name)
     import_module("structlog")  # for an engine with `logging`
+    shapes.boolean_fields()  # loading the fields of manifests imports a part of importlib

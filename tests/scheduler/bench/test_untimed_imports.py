@@ -35,6 +35,7 @@ def test_rounds(gangsched_benchmark, policy):
     def drive(engine):
         before = set(sys.modules)
         engine.apply(make_node("n").capacity(cpu=2, pods=110).obj())
+        engine.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team"}})
         for gang in "ab":
             engine.apply(make_pod_group(gang).min_count(2).obj())
             engine.apply(make_pods(2, gang).requests(cpu=1).in_group(gang).obj())
