@@ -1,5 +1,6 @@
 """A user's plugin may inherit from each protocol and from each built-in plugin."""
 
+import dis
 from importlib.metadata import EntryPoint
 
 import pytest
@@ -85,6 +86,20 @@ def test_a_fork_still_names_the_state_that_a_subclass_adds():
 
     with pytest.warns(GangschedWarning, match="starts without last;"):
         with_one_pod(Mine).fork()
+
+
+def test_a_second_fork_reads_no_bytecode_for_the_state_that_a_subclass_adds(monkeypatch):
+    class Mine(BUILT_IN.class_of("NodeName")):
+        name = "Mine"
+
+        def filter(self, state, pod, node):
+            self.last = pod.name
+
+    engine = with_one_pod(Mine)
+    for _ in range(2):
+        with pytest.warns(GangschedWarning, match="starts without last;"):
+            engine.fork()
+        monkeypatch.setattr(dis, "get_instructions", None)
 
 
 class Only(FilterPlugin):
