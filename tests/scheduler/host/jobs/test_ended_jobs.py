@@ -143,6 +143,28 @@ def test_the_failures_that_a_dump_reports_count(earlier, state):
     assert engine.job_state("j") == state
 
 
+@pytest.mark.parametrize("action", ["RestartJob", "RestartTask"])
+@pytest.mark.parametrize("minimum", [{"minAvailable": 3}, {"minSuccess": 3}])
+def test_a_restart_creates_a_failed_pod_again(action, minimum):
+    engine = ran(*NODES, vcjob("j", 4, template(1), policies=[{"event": "PodEvicted", "action": action}], **minimum))
+    engine.fail("j-worker-0")
+    engine.evict("j-worker-1")
+    engine.run()
+    assert (len(engine.bindings), engine.warnings) == (4, [])
+    engine.fail("j-worker-2")
+    finish_pods(engine)
+    assert engine.job_state("j") == "complete"
+
+
+def test_a_recreated_pod_has_its_duration():
+    policies = [{"event": "PodEvicted", "action": "RestartJob"}]
+    engine = at(started(*NODES, vcjob("j", 4, template(1, meta=lasting(100)), minAvailable=3, policies=policies)), 10)
+    engine.fail("j-worker-0")
+    engine.evict("j-worker-1")
+    assert len(at(engine, 100).bindings) == 4
+    assert at(engine, 120).job_state("j") == "complete"
+
+
 def test_a_volcano_job_with_one_duration_does_not_stall_below_its_minimum():
     engine = at(started(*NODES, with_meta(vcjob("j", minSuccess=1), **lasting(100))), 10)
     engine.fail("j-worker-0")
