@@ -141,11 +141,12 @@ def test_what_a_deployment_gets_beside_a_rival(rival, plugins, expected):
     assert held(started(node(cpu=8), workload("a"), rival, policy="drf", plugins=plugins)) == expected
 
 
-def test_a_subclass_of_drf_counts_each_pod_and_gets_the_warning():
+@pytest.mark.parametrize("policy", [None, "drf", "hdrf"])
+def test_a_subclass_of_drf_counts_each_pod_and_gets_the_warning(policy):
     class Own(DRF):
         name = "Own"
 
-    engine = started(node(cpu=8), workload("a"), workload("b"), plugins=[Own])
+    engine = started(node(cpu=8), workload("a"), workload("b"), policy=policy, plugins=[Own])
     assert held(engine) == [8, 0]
     assert any("DRF does not share" in warning for warning in engine.warnings)
 
