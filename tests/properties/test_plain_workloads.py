@@ -3,6 +3,7 @@
 import random
 
 import pytest
+from attrs import evolve
 
 from gangsched import Engine, make_node, make_pod, make_pod_group, make_pods, make_queue, replay_trace, to_manifest
 from gangsched_framework.accounting.accounts import Accounts
@@ -168,6 +169,33 @@ def test_a_users_key_that_reads_the_clock_orders_siblings(options):
     engine.advance(SECOND)
     engine.run_ready()
     assert [key.removeprefix("default/") for key in engine.bindings] == ["a-0", "b-5", "a-5", "b-6", "a-6"]
+
+
+@pytest.mark.parametrize("controller, expected", [("ReplicaSet", [4, 4]), ("Job", [8, 0])])
+def test_below_an_operator_only_replica_sets_share(controller, expected):
+    pods = [
+        evolve(pod, workload=("InferenceService", name))
+        for name in "ab"
+        for pod in make_pods(8, name).requests(cpu=1).owner(controller, name).obj()
+    ]
+    assert held(started(node(cpu=8), pods, policy="drf")) == expected
+
+
+def test_jobs_that_are_made_gangs_start_whole():
+    jobs = [workload(name, "Job") for name in "ab"]
+    for job in jobs:
+        job["spec"]["scheduling"] = {"schedulingPolicy": {"gang": {}}}
+    assert held(started(node(cpu=8), jobs, policy="drf")) == [8, 0]
+
+
+@pytest.mark.parametrize("backfill, replicas", [("EasyBackfill", 1), ("ConservativeBackfill", 2)])
+def test_conservative_backfill_keeps_small_jobs_from_starving_a_replica(backfill, replicas):
+    engine = Engine(policy="drf", plugins=[backfill], finish_by_duration=True)
+    engine.apply(node(cpu=8), workload("x", "Job", 5), workload("a", size=2, cpu=3))
+    for number in range(1, 30):
+        engine.run_until(10 * number * SECOND)
+        engine.apply(workload(f"small{number}", "Job", 1))
+    assert held(engine, "a") == [replicas]
 
 
 def test_training_jobs_without_gangs_take_no_turns():
