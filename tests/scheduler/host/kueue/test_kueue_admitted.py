@@ -3,6 +3,7 @@
 import pytest
 from attrs import evolve
 
+from gangsched import replay_trace
 from gangsched_framework.testing import make_composite_pod_group, make_pod
 from tests.kueue_manifests import (
     cluster,
@@ -10,6 +11,7 @@ from tests.kueue_manifests import (
     flavor,
     host,
     job,
+    node,
     placing_flavor,
     queue,
     queued,
@@ -63,7 +65,7 @@ def test_a_gang_that_has_no_node_may_swap_a_pod():
 def test_a_timeout_before_the_last_pod_is_warned_of(objects):
     engine = preset()
     assert bound(engine, objects[:3], seconds=3600) == {}
-    assert warned(engine, "before all its pods had come") == 1
+    assert warned(engine, "lacked pods for its minimum") == 1
     assert bound(engine, objects) == {"a": 4}
 
 
@@ -180,3 +182,51 @@ def test_a_failed_job_returns_its_quota_though_its_other_pods_stay(flavors):
     assert bound(engine, flavors, queue("x", 3), manifest, job("b", "x", 3)) == {"t": 3}
     engine.fail("pod/t-worker-0")
     assert bound(engine) == bound(engine.fork(), seconds=3600) == {"t": 2, "b": 3}
+
+
+def test_a_job_that_lost_a_pod_keeps_its_admission_between_completions():
+    engine = cluster(gpus=4, policy="kueue", finish_by_duration=True)
+    bound(engine, unlabelled(job("a", "x", 4, seconds=100, completions=20)), unlabelled(job("b", "x")))
+    engine.delete("pod/a-00000")
+    assert bound(engine, seconds=150) == {"a": 3, "b": 1}
+
+
+def test_an_unchanged_job_is_not_restarted_for_a_deleted_pod():
+    engine, manifest = preset(), unlabelled(job("a", "x", 4))
+    bound(engine, manifest)
+    engine.delete("pod/a-00000")
+    assert bound(engine, manifest) == {"a": 3}
+    assert not engine.evicted
+
+
+def test_a_manifest_that_is_edited_in_place_grows_back():
+    engine, manifest = preset(), unlabelled(job("a", "x", 4))
+    for parallelism in (4, 2, 4):
+        manifest["spec"]["parallelism"] = parallelism
+        assert bound(engine, manifest) == {"a": parallelism}
+
+
+def test_deleting_a_failed_child_returns_its_quota():
+    engine = preset()
+    bound(engine, tree(), gang("b", 2))
+    engine.fail("podgroup/a-y")
+    assert bound(engine) == {"a": 2}
+    engine.delete("podgroup/a-y")
+    assert bound(engine) == {"a": 2, "b": 2}
+
+
+def replay_without_returns(*events, **options):
+    nodes = [node(f"n{number}", gpus=1) for number in range(4)]
+    trace = [{"gangsched_trace": 1}, *({"t": time, "add": objects} for time, objects in events)]
+    return replay_trace(trace, nodes, policy="kueue", evicted="lost", until="1h", quiet=True, **options)
+
+
+def test_a_victim_that_never_returns_keeps_no_quota():
+    outage = {"node": "n1", "down": 100, "up": 200}  # it has a pod of the child with two
+    replay = replay_without_returns((0, tree()), (50, gang("b", 1)), failures=[outage])
+    assert replay.pods[-1]["bound"] == 100
+
+
+def test_a_replay_warns_if_a_scale_up_deletes_pods_for_good():
+    replay = replay_without_returns((0, gang("a", 2)), (50, gang("a", 3)[-1]))
+    assert sum("it got more pods" in text for text in replay.summary["warnings"]) == 1
