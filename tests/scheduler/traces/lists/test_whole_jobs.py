@@ -108,6 +108,14 @@ def test_a_job_that_cannot_be_rebuilt_keeps_its_listed_pod(items):
     assert [(each["gpus"], each["finished"]) for each in replay(*items).jobs] == [(0, HOUR)]
 
 
+@pytest.mark.parametrize(("admitted", "end", "gpus"), [(4, HOUR, 4), (4, HOUR // 10, 1), (2, HOUR, 1)])
+def test_a_job_is_not_rebuilt_far_larger_or_longer_than_it_ran(admitted, end, gpus):
+    sweep, its_pod = job("sweep", 1, end=end)
+    admission = its_workload(sweep, [pod_set(4, 1) | {"minCount": 2}])
+    admission["status"]["admission"] = {"podSetAssignments": [{"name": "main", "count": admitted}]}
+    assert gpus_that_ran(sweep, its_pod, admission) == gpus
+
+
 def job_set(name, *roles, created=0, **spec):
     replicated = [{"template": {"spec": {"template": template()}}, **role} for role in roles]
     return listed("jobset.x-k8s.io/v1alpha2", "JobSet", name, created, spec={"replicatedJobs": replicated, **spec})
