@@ -8,6 +8,7 @@ from typing import Protocol
 from gangsched.host.admission import Admission
 from gangsched.host.jobs.index import JobIndex
 from gangsched.host.jobs.workloads import Workloads
+from gangsched.host.options import Returning
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched_framework.objects import ClusterObject, EntityKey, Node, Pod
 
@@ -25,6 +26,8 @@ class Requests(Protocol):
         """None while no autoscaler answers them."""
         ...
 
+    @property
+    def returning(self) -> Returning: ...
     @property
     def has_controllers(self) -> bool: ...
     def put(self, obj: ClusterObject) -> None: ...
