@@ -13,7 +13,7 @@ HOME = "scheduler/gangsched/manifests/workloads/"
 
 EXCEPTIONS = {
     "plugins/": "the scheduler's own plugins name the kinds that upstream's do, and cannot import the registry",
-    "framework/gangsched_framework/job_rules.py": "Volcano's resourcequota plugin shares this rule with the host",
+    "framework/gangsched_framework/job_rules.py": "plugins need these rules, and cannot import the registry",
     "scheduler/gangsched/traces/native/first_release.py": "it describes what 0.1.0 read, which never changes",
     "scheduler/gangsched/conform/": "it reads the records of upstream's tests, whose keys are fixed",
     "scheduler/gangsched/manifests/reading/own_annotations.py": "it lists where an annotation goes, for a warning",
