@@ -293,3 +293,13 @@ def test_a_checkpoint_of_1_6_0_goes_on(policy):
     assert sorted(at(engine, 150).bindings) == [f"default/edited-worker-{index}" for index in range(4)]
     at(engine, 250)
     assert (engine.job_state("failed"), engine.job_state("edited"), places(engine)) == ("failed", "complete", {})
+
+
+def test_a_job_that_waited_until_its_deadline_leaves_no_held_pod_behind():
+    engine = ran(*NODES, vcjob("first"), operator_gangs="always", finish_by_duration=True)
+    late = pytorch_job("late")
+    late["spec"]["runPolicy"] = {"activeDeadlineSeconds": 20}
+    engine.apply(late)
+    assert at(engine, 10).api_server.admission._waiting_for
+    assert at(engine, 60).job_state("late") == "failed"
+    assert not engine.api_server.admission._waiting_for
