@@ -8,6 +8,7 @@ from typing import Protocol
 from gangsched.host.admission import Admission
 from gangsched.host.jobs.index import JobIndex
 from gangsched.host.jobs.workloads import Workloads
+from gangsched.host.losses.eviction_effects import EvictionEffects
 from gangsched.host.options import Returning
 from gangsched.host.provisioning import ProvisioningRequests
 from gangsched_framework.objects import ClusterObject, EntityKey, Node, Pod
@@ -19,6 +20,7 @@ class Requests(Protocol):
     admission: Admission
     jobs: JobIndex
     workloads: Workloads
+    eviction_effects: EvictionEffects
     admits_later: bool
 
     @property

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from gangsched.host.jobs.owners import owner_chain, top_owner_key
 from gangsched.host.jobs.workloads import Workloads
 from gangsched.host.losses.reactions import caveat_line
+from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP
 from gangsched_framework.objects import EntityKey, Pod
 from gangsched_framework.saved_state import State
 
@@ -68,6 +69,11 @@ class EvictionEffects:
         self.removals.setdefault(holder, {})[pod] = removal
         if removal.group and holder == f"Pod/{pod}":
             self._plain_pods.setdefault(removal.group, {})[pod] = None
+
+    def was_preempted(self, pod: Pod) -> bool:
+        """Return whether the pod last lost its node to another pod or group."""
+        removal = self.removals.get(holder_of(pod), {}).get(pod.key)
+        return removal is not None and removal.by.partition("/")[0] in (POD, POD_GROUP, COMPOSITE_POD_GROUP)
 
     def removals_from(self, group: str) -> dict[str, Removal]:
         """Return the removals of a PodGroup's pods that have no owner, by the pod's key."""

@@ -230,3 +230,10 @@ def test_a_victim_that_never_returns_keeps_no_quota():
 def test_a_replay_warns_if_a_scale_up_deletes_pods_for_good():
     replay = replay_without_returns((0, gang("a", 2)), (50, gang("a", 3)[-1]))
     assert sum("it got more pods" in text for text in replay.summary["warnings"]) == 1
+
+
+def test_a_member_that_the_scheduler_preempts_returns_its_quota():
+    engine = preset(node("second", gpus=4))
+    bound(engine, gang("a", 2, gpus=3))
+    assert bound(engine, gang("b", 1, gpus=2, priority=9)) == {"a": 1, "b": 1}  # it has quota, but no node has room
+    assert bound(engine, gang("c", 1, gpus=2)) == {"a": 1, "b": 1, "c": 1}
