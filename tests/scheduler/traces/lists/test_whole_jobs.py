@@ -116,6 +116,16 @@ def test_a_job_is_not_rebuilt_far_larger_or_longer_than_it_ran(admitted, end, gp
     assert gpus_that_ran(sweep, its_pod, admission) == gpus
 
 
+@pytest.mark.parametrize("gpus", [0, 1])
+@pytest.mark.parametrize(("end", "pods"), [(2000, 7), (HOUR - 9, 8)])
+def test_one_missing_pod_does_not_stretch_the_short_pods_of_its_job(gpus, end, pods):
+    sweep, longest = job("sweep", gpus)
+    sweep["spec"] |= {"parallelism": 8, "completions": 8}
+    others = [pod(f"sweep-{number}", sweep, gpus, 0, end) for number in range(6)]
+    run = replay(sweep, its_workload(sweep, [pod_set(8, gpus)]), longest, *others)
+    assert [each["pods"] for each in run.jobs] == [pods]
+
+
 def job_set(name, *roles, created=0, **spec):
     replicated = [{"template": {"spec": {"template": template()}}, **role} for role in roles]
     return listed("jobset.x-k8s.io/v1alpha2", "JobSet", name, created, spec={"replicatedJobs": replicated, **spec})
