@@ -147,7 +147,7 @@ class FairTenants:
         """Note that the entity's tenant, sort key or next pod may have changed."""
         self._stale[entity.key] = None
 
-    touch = refresh
+    touch = refresh_later = refresh
 
     def remove(self, key: EntityKey) -> Entity | None:
         """Take an entity out; None when it is not here."""
