@@ -1,5 +1,6 @@
 """The examples of the READMEs work as printed."""
 
+import re
 import shlex
 
 import pytest
@@ -73,6 +74,33 @@ def test_backoff_timers_overrule_a_sort_and_run_until_stops_on_time(retry, secon
     engine.run()
     assert engine.bindings == {}
     assert engine.now > 3 * 3600 * 10**9
+
+
+class ByName:
+    def sort_key(self, job):
+        return ord(job.key.name[0])
+
+
+def order_of_starts(engine):
+    """Submit the gangs h to a, each of which fills the cluster, and return their names as they start."""
+    engine.apply(make_node("n1").capacity(gpu=8, pods=110).obj())
+    for position, name in enumerate("hgfedcba"):
+        engine.run_until(f"{7 * position}s")
+        engine.apply(gang(name, "100s"))
+    order = ""
+    for turn in range(1, 9):
+        engine.run_until(f"{100 * turn}s")
+        name = min(engine.bindings).removeprefix("default/").removesuffix("-0")
+        order += name
+        engine.finish(name)
+    return order
+
+
+def test_the_advised_call_lets_your_sort_decide():
+    (call,) = re.findall(r"`(Engine\(plugins=\[MySort\].*?)`", text_of("README.md"))
+    advised = eval(call, {"Engine": Engine, "MySort": ByName})
+    assert order_of_starts(advised) == "habcdefg"
+    assert order_of_starts(Engine(plugins=[ByName])) != "habcdefg"
 
 
 @pytest.mark.usefixtures("no_full_collections")
