@@ -152,6 +152,7 @@ def test_fairness_follows_the_form_on_a_narrow_screen(page):
     page.set_viewport_size({"width": 390, "height": 800})
     click(page, "Three teams")
     expect(page.get_by_label("Water-filling")).to_contain_text("ads 3 · speech 4 ✓ done · vision 12")
+    expect(page.get_by_label("HDRF order")).to_contain_text("ads weight 1 · share 50% of CPU")
     enter(page, "Weight", "4")
     expect(page.locator("[data-key=ads]")).to_contain_text("deserved 10")
     enter(page, "Guarantee CPU", "14")

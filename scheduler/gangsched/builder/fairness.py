@@ -31,7 +31,8 @@ def _under(policy: str, entries: Sequence[Entry]) -> dict[str, Any]:
             obj = evolve(obj, scheduler_name="default-scheduler")
         engine.apply(obj)
     engine.run()
-    return {**asdict(evolve(engine.shares(), jobs=())), "order": starts.order}
+    shares = asdict(evolve(engine.shares(), jobs=()), filter=lambda field, _: not field.name.startswith("_"))
+    return {**shares, "order": starts.order}
 
 
 class _Starts(Observer):

@@ -110,7 +110,9 @@ function orderOf({ order, queues }, hue) {
   ];
 }
 
-function levelOf({ name, weight, share, saturated, children }) {
-  const facts = ` weight ${weight} · share ${percent(share)}${saturated ? " · saturated" : ""}`;
+function levelOf({ name, weight, share, dominant, saturated, children }) {
+  const ofResource = dominant ? ` of ${resourceName(dominant)}` : "";
+  const perWeight = share && weight > 1 ? ` (${percent(share / weight)} per weight)` : "";
+  const facts = ` weight ${weight} · share ${percent(share)}${ofResource}${perWeight}${saturated ? " · saturated" : ""}`;
   return el("li", el("b", name), el("span.muted", facts), children.length > 0 && el("ul", children.map(levelOf)));
 }
