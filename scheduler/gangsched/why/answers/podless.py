@@ -74,11 +74,13 @@ def _deletion_note(case: Case) -> tuple[str, ...]:
 
 
 def completed(case: Case) -> Answer | None:
-    """A job whose last pods have succeeded in the model."""
+    """A job whose last pods have succeeded in the model, or were lost in a replay that replaces no victim."""
     api, key = case.given.engine.api_server, case.workload
     workloads, end = api.workloads, api.workloads.ends.get(key)
     if not case.is_named or not api.job_ends.is_over(key):
         return None
+    if end is not None and end.how.state == "failed":
+        return _answer(case, "finished", None, f"It has failed. {end.how.text}".strip(), details=_deletion_note(case))
     if end is not None and (end.how.rule or workloads.is_finished(key) or not workloads.has_succeeded_pods(key)):
         return _answer(
             case, "finished", None, f"It has succeeded. {end.how.text}".strip(), details=_deletion_note(case)
