@@ -3,7 +3,7 @@
 import pytest
 from attrs import evolve
 
-from gangsched import replay_trace
+from gangsched import Engine, replay_trace
 from gangsched_framework.testing import make_composite_pod_group, make_pod
 from tests.kueue_manifests import (
     cluster,
@@ -20,6 +20,7 @@ from tests.kueue_manifests import (
 )
 from tests.scheduler.host.kueue.lives import bound, gang, preset, warned
 from tests.scheduler.host.kueue_objects import group_pod, pytorch, unlabelled
+from tests.scheduler.host.running import kept, uids
 
 TIMEOUTS = configuration(waitForPodsReady={"timeout": "100s", "recoveryTimeout": "100s"})
 
@@ -94,6 +95,57 @@ def test_a_volcano_job_grows_back_under_the_preset():
         assert bound(engine, manifest) == {"a": size}
 
 
+def in_shared_group(name, size):
+    manifest = unlabelled(job(name, "", size, completions=20))
+    manifest["spec"]["template"]["spec"]["schedulingGroup"] = {"podGroupName": "g"}
+    return manifest
+
+
+def test_the_second_job_of_a_group_grows_back():
+    engine = preset(gang("g", 2)[0], in_shared_group("a", 2), in_shared_group("b", 2))
+    for size in (2, 1, 2):
+        assert bound(engine, in_shared_group("b", size)) == {"a": 2, "b": size}
+
+
+def test_a_resubmitted_job_does_not_evict_the_other_job_of_its_group():
+    group = gang("g", 2)[0]
+    engine = preset(group, in_shared_group("a", 2), in_shared_group("b", 2))
+    bound(engine)
+    engine.delete("job/b")
+    assert bound(engine, group, in_shared_group("b", 2))["a"] == 2
+    assert not engine.evicted
+
+
+def test_a_job_grows_back_although_its_request_was_broken_off(tmp_path):
+    engine = preset()
+    for size in (4, 2):
+        bound(engine, unlabelled(job("a", "", size, completions=20)))
+
+    def scale_up_and_raise():
+        engine.apply(unlabelled(job("a", "", 4, completions=20)))
+        engine.apply(unlabelled(job("a", "", 4, completions=20), labels={"team": "vision"}))
+        raise LookupError
+
+    with pytest.raises(LookupError):
+        engine.api_server.request(scale_up_and_raise)
+    engine.save(tmp_path / "saved")
+    for each in (engine.fork(), Engine.load(tmp_path / "saved"), engine):
+        assert bound(each) == {"a": 4}
+
+
+@pytest.mark.parametrize(
+    ("spec", "labels"), [({}, {"team": "vision"}), ({"activeDeadlineSeconds": 9000}, {}), ({"parallelism": 3}, {})]
+)
+def test_an_edit_that_asks_for_no_more_pods_evicts_no_job(spec, labels):
+    engine = preset()
+    for size in (3, 4):  # an earlier scale-up must not count
+        bound(engine, unlabelled(job("a", "", size, completions=20)))
+    engine.delete([f"pod/{key}" for key in sorted(engine.bindings)[:2]])
+    survivors = uids(engine)
+    assert bound(engine, unlabelled(job("a", "", 4, completions=20, **spec), labels=labels)) == {"a": 2}
+    assert kept(engine, survivors) == sorted(survivors)
+
+
 def test_the_replacement_of_a_deleted_pod_evicts_no_running_job():
     engine = cluster(queue("x", 4), policy="kueue")
     bound(engine, job("a", "x", 4, completions=20))
@@ -136,6 +188,39 @@ def test_a_pod_group_returns_the_quota_of_a_pod_that_has_succeeded():
     bound(engine, group_pod("g-0"), group_pod("g-1"), job("b", "x"))
     engine.finish("pod/g-0")
     assert bound(engine, seconds=200) == {"g": 1, "b": 1}
+
+
+def test_a_timeout_after_a_deletion_is_warned_of_and_the_advice_prevents_it():
+    engine = cluster(TIMEOUTS, queue("x", 2))
+    bound(engine, group_pod("g-0"), group_pod("g-1"))
+    finished = engine.fork()
+    finished.finish("pod/g-0")
+    engine.delete("pod/g-0")
+    replaced = engine.fork()
+    assert (bound(engine, seconds=200), warned(engine, "was not replaced in time")) == ({}, 1)
+    assert (bound(replaced, group_pod("g-2"), seconds=200), replaced.warnings) == ({"g": 2}, [])
+    assert (bound(finished, seconds=200), finished.warnings) == ({"g": 1}, [])
+
+
+@pytest.mark.parametrize("verb", ["fail", "evict"])
+def test_a_spare_pod_is_the_replacement(verb):
+    engine = preset(gang("a", 2)[0], gang("a", 5)[1:])
+    assert bound(engine, gang("b", 1)) == {"a": 4}
+    getattr(engine, verb)("pod/a-0")
+    assert bound(engine) == {"a": 4}
+    engine.finish("pod/a-1")
+    assert bound(engine) == {"a": 3, "b": 1}
+    getattr(engine, verb)("pod/a-2")  # no spare pod is left, so its quota stays
+    assert bound(engine, gang("c", 1)) == {"a": 2, "b": 1}
+
+
+@pytest.mark.parametrize(("verb", "running"), [("delete", 3), ("evict", 4)])
+def test_only_an_evicted_pod_leaves_its_quota_to_its_replacement_under_the_preset(verb, running):
+    tasks = [{"name": "w", "replicas": 4, "template": template()}]
+    engine, manifest = preset(), unlabelled(queued("batch.volcano.sh/v1alpha1", "Job", "a", "", tasks=tasks))
+    bound(engine, manifest)
+    getattr(engine, verb)("pod/a-w-0")
+    assert bound(engine, manifest) == {"a": running}
 
 
 def test_a_recorded_pod_group_does_not_time_out_for_a_lost_pod():
