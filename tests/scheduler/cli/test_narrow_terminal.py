@@ -37,6 +37,34 @@ def test_the_output_fits_and_loses_no_figure(command, tmp_path, monkeypatch):
     assert set(re.findall(r"\S*\d\S*", narrow)) == set(re.findall(r"\S*\d\S*", wide))
 
 
+def on_80_columns(monkeypatch, *words):
+    monkeypatch.setenv("COLUMNS", "80")
+    text = gangsched(*map(str, words)).stdout
+    assert max(map(len, text.splitlines())) <= 80
+    return text
+
+
+def test_run_tells_replicas_apart(monkeypatch):
+    text = on_80_columns(monkeypatch, "run", "-f", EXAMPLES / "serving")
+    assert sorted(re.findall(r"default/chat-0-decode-(\d)-worker-0 and 1 more", text)) == ["0", "1", "2"]
+
+
+def test_compare_names_a_shared_cause_without_cutting_a_label(tmp_path, monkeypatch):
+    jobs = tmp_path / "jobs.csv"
+    jobs.write_text("submit,duration,gpus\n0,900,8\n100,60,8\n")  # srtf evicts, so the delay has several parts
+    options = ["--nodes", "1x8gpu", "--policy", "fifo", "--policy", "srtf", "--evicted", "restart", "--causes", "-j", 1]
+    text = on_80_columns(monkeypatch, "compare", jobs, *options)
+    assert re.search(r"of which queued +\d", text)
+    assert re.search("main cause of time queued +nodes full +nodes full", text)
+
+
+@pytest.mark.parametrize(
+    ("word", "last_column"), [("--list", "ABOUT"), ("GangScheduling/20Nodes_10x3", "ORACLE RATIO")]
+)
+def test_bench_fits(word, last_column, monkeypatch):
+    assert last_column in on_80_columns(monkeypatch, "bench", word, "--rounds", 1)
+
+
 def test_each_block_repeats_the_names_and_has_no_empty_row():
     rows = [("QUEUE", "PODS", "RESOURCE", "USED"), ("a", "2", "cpu", "4"), ("", "", "memory", "8Gi")]
     assert blocks(rows, 25, right=(1, 3), split=2).split("\n") == [
