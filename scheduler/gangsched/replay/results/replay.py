@@ -20,6 +20,9 @@ class Replay(ShownAsText):
     Each table is a list of dicts that ``pandas.DataFrame`` accepts, and is built when it is first used.
     """
 
+    _queue_sorts: tuple[str, ...] = ()
+    """The queueSort plugins of the run. A pickle of 1.7.0 or earlier has none."""
+
     def __init__(self, figures: ReplaySummary, shares: ShareLog | None) -> None:
         self.figures = figures
         self._shares = shares
