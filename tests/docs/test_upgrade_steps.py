@@ -3,8 +3,9 @@
 import pytest
 from attrs import evolve
 
-from gangsched import Engine, make_node, make_pod, make_pod_group, replay_trace
+from gangsched import Engine, InputError, make_node, make_pod, make_pod_group, replay_trace
 from gangsched_framework.api import unschedulable
+from tests.kueue_manifests import template
 
 NODE = make_node("n1").capacity(gpu=8, pods=110).obj()
 GANG = make_pod_group("gang").min_count(1).obj()
@@ -54,3 +55,57 @@ def test_a_plugin_beside_gang_scheduling_needs_fewer_cycles_than_one_in_its_plac
         "profiles": [{"plugins": {"placementFeasible": {"disabled": [{"name": "GangScheduling"}]}}}],
     }
     assert cycles() == cycles(plugins=[Stricter]) < cycles(plugins=[Stricter], config=replaced)
+
+
+@pytest.mark.parametrize("restart_policy, survived", [("Never", 0), ("OnFailure", 5)])
+def test_a_volcano_job_survives_each_failure_under_on_failure(restart_policy, survived):
+    pods = template()
+    pods["spec"]["restartPolicy"] = restart_policy
+    spec = {"tasks": [{"name": "main", "replicas": 1, "template": pods}]}
+    engine = Engine()
+    engine.apply(
+        NODE, {"apiVersion": "batch.volcano.sh/v1alpha1", "kind": "Job", "metadata": {"name": "j"}, "spec": spec}
+    )
+    engine.run()
+    restarts = 0
+    while engine.bindings and restarts < 5:
+        engine.fail(*engine.bindings)
+        engine.run()
+        restarts += len(engine.bindings)
+    assert restarts == survived
+
+
+def job_whose_template_names_a_queue(labels, *, suspend, **pod_spec):
+    pods = template(seconds=60)
+    pods["metadata"]["labels"] = {"kueue.x-k8s.io/queue-name": "team"}
+    pods["spec"].update(pod_spec)
+    metadata = {"name": "j", "labels": labels}
+    return {
+        "apiVersion": "batch/v1",
+        "kind": "Job",
+        "metadata": metadata,
+        "spec": {"suspend": suspend, "template": pods},
+    }
+
+
+@pytest.mark.parametrize("labels, start", [({}, 0), ({"app": "mine"}, 600)])
+def test_a_label_of_its_own_keeps_a_job_suspended(labels, start):
+    events = [
+        {"gangsched_trace": 1},
+        {"t": 0, "add": job_whose_template_names_a_queue(labels, suspend=True)},
+        {"t": 600, "update": job_whose_template_names_a_queue(labels, suspend=False)},
+    ]
+    assert [pod["bound"] for pod in replay_trace(events, "1x8gpu", quiet=True).pods] == [start]
+
+
+def test_a_label_of_its_own_lets_the_priority_class_of_a_suspended_job_come_later():
+    engine = Engine()
+    with pytest.raises(InputError, match="high"):
+        engine.apply(job_whose_template_names_a_queue({}, suspend=True, priorityClassName="high"))
+    engine.apply(NODE, job_whose_template_names_a_queue({"app": "mine"}, suspend=True, priorityClassName="high"))
+    engine.apply(
+        {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 9}
+    )
+    engine.apply(job_whose_template_names_a_queue({"app": "mine"}, suspend=False, priorityClassName="high"))
+    engine.run()
+    assert len(engine.bindings) == 1
