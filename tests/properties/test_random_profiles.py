@@ -6,6 +6,7 @@ import pytest
 
 from gangsched import Engine, make_composite_pod_group, make_node, make_pod_group, make_pods
 from gangsched.config import default_config
+from gangsched_framework.durations import SECOND
 from tests.budget import seeds
 from tests.properties.cores import small_limits
 
@@ -93,7 +94,7 @@ def test_bindings_and_victims_equal_those_without_accelerators(random_profile, s
         for objects in (nodes, *jobs):
             for engine in (fast, plain):
                 engine.apply(objects)
-                engine.run()
+                engine.run_until(engine.now + 3 * SECOND)
             assert (fast.bindings, fast.evicted) == (plain.bindings, plain.evicted)
     assert fast.bindings
     if seed == 0:  # another cluster may have room for all
