@@ -97,6 +97,7 @@ _INTERNAL = (
         "requires_equal_priority",
         "beside_the_point",
         "entry_rank",
+        "gang_preemption_warning",
         "stamp",
         "titles",
         "titled",

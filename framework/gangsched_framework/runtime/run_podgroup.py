@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from operator import add
 
 from attrs import frozen
@@ -17,7 +17,7 @@ from gangsched_framework.interface import (
     SchedulingFunction,
 )
 from gangsched_framework.placement import Assignment, Placement
-from gangsched_framework.preemption.base import Preemption, overruled
+from gangsched_framework.preemption.base import Preemption
 from gangsched_framework.preemption.guard import NOT_CACHED
 from gangsched_framework.runtime.run_pod import invalid_score
 from gangsched_framework.status import Code, Status, error
@@ -101,7 +101,7 @@ def run_pod_group_post_filter(
     state: PodGroupCycleState,
     root: PoppedPodGroupInfo,
     schedule: SchedulingFunction,
-    warnings: dict[str, None],
+    on_victims: Callable[[Sequence[PodGroupPostFilterPlugin], PodGroupPostFilterPlugin], None],
 ) -> tuple[PodGroupPostFilterResult | None, Status | None]:
     """Run the plugins until one returns Success or UnschedulableAndUnresolvable.
 
@@ -109,6 +109,8 @@ def run_pod_group_post_filter(
 
     A ``Preemption`` answers UnschedulableAndUnresolvable if its rule allows no victim. That does not stop a later
     ``Preemption``, because another rule may allow some.
+
+    ``on_victims`` gets the plugins that declined, and the one that then chose victims.
     """
     reasons: list[str] = []
     failed: PodGroupPostFilterResult | None = None
@@ -116,7 +118,7 @@ def run_pod_group_post_filter(
         result, status = plugin.pod_group_post_filter(state, root, schedule)
         if status is None or status.ok:
             if result is not None and result.victims:
-                warnings.update(dict.fromkeys(overruled(plugins[:at], plugin)))
+                on_victims(plugins[:at], plugin)
             return result, status
         if not status.rejected:
             return None, error(f'error in "{plugin.name}" PodGroupPostFilter plugins: {status.message}')
