@@ -1,0 +1,181 @@
+"""A finished job keeps its listed pods, and gets those that its Workload shows beyond them. Each job lasts an hour."""
+
+import random
+
+import pytest
+
+from tests.scheduler.traces.lists.test_whole_jobs import (
+    DRIVER,
+    HOUR,
+    IN_ORDER,
+    TRAINER,
+    its_workload,
+    job,
+    job_set,
+    labels_of,
+    listed,
+    mpi_job,
+    pod,
+    replay,
+)
+from tests.scheduler.traces.lists.test_workload_list import condition, pod_set
+from tests.scheduler.why.manifests import VOLCANO, priority_class, template
+
+
+@pytest.fixture(autouse=True)
+def in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def batch_job(name, size, start=0, owner=None, labels=None):
+    made, _ = job(name, 1, start, owner=owner, labels=labels)
+    made["spec"] |= {"parallelism": size, "completions": size}
+    return made
+
+
+def failed(manifest):
+    return manifest | {"status": manifest["status"] | {"phase": "Failed"}}
+
+
+def admitted_at(second, workload):
+    workload["status"]["conditions"] = [condition("Admitted", second), condition("Finished", HOUR, reason="Succeeded")]
+    return workload
+
+
+def runs(*items, **options):
+    """The GPUs and the run time of each pod."""
+    return sorted((each["gpus"], each["finished"] - each["bound"]) for each in replay(*items, **options).pods)
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_the_pods_that_remain_after_random_removals_keep_their_durations(seed):
+    rng, items, kept, total = random.Random(seed), [], {}, 0
+    for number in range(8):
+        size, gpus = rng.randint(2, 8), rng.randint(0, 1)
+        owner = batch_job(f"j{number}", size)
+        workload = its_workload(owner, [pod_set(size, gpus)], rng.choice(["Succeeded", "Failed"]))
+        workload["metadata"] |= {"name": f"w{number}", "uid": f"w{number}"}
+        items += [owner, workload]
+        total += size
+        ends = [HOUR, *(rng.randint(600, HOUR) for _ in range(size - 1))]
+        for index in rng.sample(range(size), rng.randint(1, size)):
+            name, start = f"j{number}-{index}", rng.choice([0, 300])
+            items.append(pod(name, owner, gpus, start, ends[index]))
+            kept[f"{owner['metadata']['namespace']}/{name}"] = ends[index] - start
+    run = replay(*items, **[{}, {"policy": "volcano"}, {"policy": "kueue"}][seed % 3])
+    durations = {each["pod"]: each["finished"] - each["bound"] for each in run.pods}
+    assert {name: durations[name] for name in kept} == kept
+    assert len(durations) == total
+
+
+SWEEP = batch_job("sweep", 4)
+
+
+def ran(start, end):
+    return pod(f"sweep-{start}-{end}", SWEEP, 1, start, end)
+
+
+ADDED = {
+    "in turn": ("Succeeded", [ran(0, 900), ran(0, HOUR)], [900, HOUR]),
+    "two waves": ("Succeeded", [ran(0, 1800), ran(1800, HOUR)], [1800, 1800]),
+    "one explains the end": ("Succeeded", [ran(100, 900)], [800, 800, HOUR]),
+    "a replaced pod is no example": ("Succeeded", [failed(ran(0, 100)), ran(100, HOUR)], [3500] * 3),
+    "a pod stopped at the end counts": ("Succeeded", [ran(0, HOUR), failed(ran(9, HOUR))], [HOUR - 9, HOUR]),
+    "a failure stops the others": ("Failed", [ran(0, 900), failed(ran(0, HOUR))], [HOUR] * 2),
+    "a retry counts once": ("Failed", [failed(ran(0, 900)), failed(ran(910, HOUR))], [HOUR] * 3),
+}
+
+
+@pytest.mark.parametrize("case", ADDED)
+def test_the_run_times_of_the_added_pods(case):
+    outcome, pods, durations = ADDED[case]
+    run = replay(SWEEP, its_workload(SWEEP, [pod_set(4, 1)], outcome), *pods)
+    added = [each for each in run.pods if "admission" in each["pod"]]
+    assert sorted(each["finished"] - each["bound"] for each in added) == durations
+
+
+def test_workers_run_from_the_last_admission_although_their_launcher_came_later():
+    train, workload, *_ = mpi_job()
+    launcher = job("launcher", 0, 1800, owner=train)
+    assert runs(train, admitted_at(600, workload), *launcher) == [(0, 1800), (8, 3000), (8, 3000)]
+
+
+def test_a_master_that_waited_for_admission_arrives_with_its_added_workers():
+    roles = {role: {"replicas": 1, "template": template(4)} for role in ("Master", "Worker")}
+    train = listed("kubeflow.org/v1", "PyTorchJob", "train", spec={"pytorchReplicaSpecs": roles})
+    workload = admitted_at(600, its_workload(train, [pod_set(1, 4, "master"), pod_set(1, 4, "worker")]))
+    run = replay(train, workload, pod("master", train, 4, 600, HOUR))
+    assert [(each["bound"], each["finished"]) for each in run.pods] == [(0, 3000)] * 2
+
+
+STEPS = job_set("s", DRIVER, TRAINER, **IN_ORDER)
+
+
+def step(role, gpus, start, end):
+    """A Job of two pods, and one of them."""
+    owner = batch_job(role, 2, start, STEPS, labels_of(STEPS, role))
+    return [owner, pod(f"{role}-0", owner, gpus, start, end, labels_of(STEPS, role))]
+
+
+def test_the_last_step_explains_the_end_and_starts_no_earlier_than_its_job():
+    workload = its_workload(STEPS, [pod_set(2, 1, "driver"), pod_set(2, 4, "trainer")])
+    steps = [*step("driver", 1, 0, 3000), *step("trainer", 4, 3000, 3300)]
+    assert runs(STEPS, workload, *steps) == [(1, 3000), (1, 3000), (4, 300), (4, 600)]
+
+
+@pytest.mark.parametrize(("outcome", "trainers"), [("Succeeded", 2), ("Failed", 0)])
+def test_a_step_is_called_left_out_only_if_it_gets_no_pods(outcome, trainers):
+    workload = its_workload(STEPS, [pod_set(2, 1, "driver"), pod_set(2, 4, "trainer")], outcome)
+    run = replay(STEPS, workload, *step("driver", 1, 0, 900), step("trainer", 4, 900, HOUR)[0])
+    assert sum(each["gpus"] == 4 for each in run.pods) == trainers
+    assert any("pods are gone" in line for line in run.summary["warnings"]) == (not trainers)
+
+
+@pytest.mark.parametrize(
+    ("labels", "container", "gpus"),
+    [
+        ({"kueue.x-k8s.io/podset": "large", "role": "small"}, "main", 4),
+        ({"role": "large"}, "main", 4),
+        ({}, "main", 1),
+        ({}, "big", 4),
+    ],
+)
+def test_a_listed_pod_counts_towards_its_own_pod_set(labels, container, gpus):
+    sets = [pod_set(1, 0, "cpu"), pod_set(1, 1, "small"), pod_set(1, 4, "large")]
+    only = pod("only", SWEEP, gpus, 0, HOUR, labels)
+    only["spec"]["containers"][0]["name"] = sets[2]["template"]["spec"]["containers"][0]["name"] = container
+    sets[1]["template"]["spec"]["containers"][0]["name"] = "main"
+    assert runs(SWEEP, its_workload(SWEEP, sets), only) == [(0, HOUR), (1, HOUR), (4, HOUR)]
+
+
+def test_pods_without_labels_fill_one_pod_set_after_the_other():
+    workload = its_workload(SWEEP, [pod_set(1, 1, "master"), pod_set(1, 1, "worker")])
+    assert runs(SWEEP, workload, ran(0, 900), ran(0, HOUR)) == [(1, 900), (1, HOUR)]
+
+
+@pytest.mark.parametrize(
+    "workers",
+    [
+        {"schedulingGates": [{"name": "example.com/data"}]},
+        {"priorityClassName": "unlisted"},
+        {"tolerations": [{"key": "gpu", "operator": "Exists", "value": "yes"}]},
+    ],
+)
+def test_a_template_runs_as_the_server_has_accepted_it(workers):
+    assert runs(*mpi_job(**workers)) == [(0, HOUR), (8, HOUR), (8, HOUR)]
+
+
+@pytest.mark.parametrize(("workers", "is_evicted"), [({}, False), ({"priorityClassName": "low"}, True)])
+def test_a_template_has_the_listed_pods_priority_unless_it_names_another_class(workers, is_evicted):
+    items = mpi_job(**workers)
+    items[-1]["spec"] |= {"priority": 100, "priorityClassName": "standard"}
+    run = replay(priority_class("low", 5), *items, *job("rival", 8, 600, 900, priority=50))
+    assert bool(run.evictions) == is_evicted
+
+
+def test_added_workers_wait_in_the_gang_of_their_launcher():
+    train, *items, launcher = mpi_job()
+    launcher["metadata"]["annotations"] = {"scheduling.k8s.io/group-name": "gang"}
+    group = listed(VOLCANO, "PodGroup", "gang", 0, train, spec={"minMember": 3})
+    run = replay(*job("earlier", 8, -600, 600), train, *items, launcher, group, policy="volcano")
+    assert sorted(each["bound"] for each in run.pods) == pytest.approx([0, 1200, 1200, 1200], abs=2)
