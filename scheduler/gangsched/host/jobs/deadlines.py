@@ -26,10 +26,11 @@ from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig
 from gangsched.manifests.workloads.deadlines import deadline_of, deadlines_of_children, start_of_deadline
 from gangsched.manifests.workloads.job.status import DEADLINE_EXCEEDED
-from gangsched.manifests.workloads.keys import workload_key
+from gangsched.manifests.workloads.keys import VOLCANO_JOB, workload_key
 from gangsched.manifests.workloads.lost_pods import SIGTERM_EXIT
 from gangsched.manifests.workloads.train_job import TrainJob
 from gangsched.manifests.workloads.train_job.pods import job_set_of
+from gangsched.manifests.workloads.volcano_job.success import success_rules
 from gangsched_framework.durations import LATEST, SECOND
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod
@@ -124,6 +125,9 @@ class Deadlines(Controller):
                 self._warn_in_history(key, DEADLINE_EXCEEDED.rule)
             if dig(added.manifest, "spec", "successPolicy"):
                 self._warn_in_history(key, "successPolicy")
+            if added.kind == VOLCANO_JOB:
+                for rule in success_rules(added.manifest):
+                    self._warn_in_history(key, rule)
 
     def _warn_in_history(self, key: str, field: str) -> None:
         """Warn of a workload that the user has added to a history. No cluster has applied its rules."""
