@@ -140,6 +140,4 @@ def meaning_of(terms: PodTerms) -> Hashable:
 
 
 def _meaning(term: Term) -> Hashable:
-    selector = term.namespace_matcher
-    namespaces = None if selector is None else (selector.equal, selector.tests)
-    return (term.key, term.weight, namespaces, term.meaning)
+    return (term.key, term.weight, term.meaning)

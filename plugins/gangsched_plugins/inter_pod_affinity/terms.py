@@ -11,26 +11,42 @@ from gangsched_framework.matching.label_index import Requirements, requirements_
 from gangsched_framework.matching.labels import joined
 from gangsched_framework.matching.selectors import LabelMatcher, Labels, SelectorError, compile_label_selector
 from gangsched_framework.objects import Namespace, Pod
-from gangsched_framework.pod_spec import PodAffinityTerm, PodSpec, WeightedPodAffinityTerm
+from gangsched_framework.pod_spec import LabelSelector, PodAffinityTerm, PodSpec, WeightedPodAffinityTerm
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_plugins.common.row_counts import RowCounts
 
 NO_LABELS: Labels = {}
+_NAMESPACE_NAME = "kubernetes.io/metadata.name"
+
+
+def implied_labels(namespace: str) -> Labels:
+    """The labels of a namespace that has no manifest. An API server labels every namespace with its name."""
+    return {_NAMESPACE_NAME: namespace}
 
 
 @frozen(eq=False)
 class Term:
-    """A compiled affinity term. ``namespace_matcher`` is None if it has no namespaceSelector."""
+    """A compiled affinity term. ``namespace_matcher`` is None if it has no namespaceSelector.
+
+    ``selects_by_name`` says that the selector reads a namespace's name, and so can judge one that has no manifest.
+    Once such a term is resolved, ``known_namespaces`` holds those that have a manifest.
+    """
 
     key: str
     matcher: LabelMatcher
     namespaces: frozenset[str]
     namespace_matcher: LabelMatcher | None
     weight: int
+    selects_by_name: bool = False
+    known_namespaces: frozenset[str] | None = None
 
     def matches(self, pod: Pod, namespace_labels: Labels) -> bool:
-        """Whether the term matches ``pod``, whose namespace has ``namespace_labels``."""
+        """Whether the term matches ``pod``, whose namespace has ``namespace_labels``. A resolved term needs none."""
         if pod.namespace not in self.namespaces:
+            if self.known_namespaces is not None:
+                if pod.namespace in self.known_namespaces:
+                    return False
+                namespace_labels = implied_labels(pod.namespace)
             if self.namespace_matcher is None or not self.namespace_matcher.matches(namespace_labels):
                 return False
         return self.matcher.matches(pod.labels)
@@ -43,7 +59,9 @@ class Term:
     @property
     def meaning(self) -> Hashable:
         """A cache key for the pods that a resolved term matches. The topology key does not affect them."""
-        return (self.namespaces, self.namespace_matcher is not None, self.matcher.equal, self.matcher.tests)
+        selector = self.namespace_matcher
+        other_namespaces = None if selector is None else (selector.equal, selector.tests, self.known_namespaces)
+        return (self.namespaces, other_namespaces, self.matcher.equal, self.matcher.tests)
 
     def resolved(self, namespaces: Mapping[str, Namespace]) -> Term:
         """The namespaceSelector replaced by the existing namespaces it selects; ``{}`` stays every namespace."""
@@ -51,6 +69,8 @@ class Term:
         if selector is None or selector.everything:
             return self
         selected = (name for name, namespace in namespaces.items() if selector.matches(namespace.labels))
+        if self.selects_by_name:  # it stays for the namespaces without a manifest, of which there is no list
+            return evolve(self, namespaces=self.namespaces.union(selected), known_namespaces=frozenset(namespaces))
         return evolve(self, namespaces=self.namespaces.union(selected), namespace_matcher=None)
 
 
@@ -137,8 +157,18 @@ def _compile(term: PodAffinityTerm, owner: str, weight: int) -> Term:
     own = (owner,) if not term.namespaces and selector is None else term.namespaces
     namespace_matcher = compile_label_selector(selector) if selector is not None else None
     return Term(
-        term.topology_key, compile_label_selector(term.label_selector), frozenset(own), namespace_matcher, weight
+        key=term.topology_key,
+        matcher=compile_label_selector(term.label_selector),
+        namespaces=frozenset(own),
+        namespace_matcher=namespace_matcher,
+        weight=weight,
+        selects_by_name=selector is not None and _reads_name(selector),
     )
+
+
+def _reads_name(selector: LabelSelector) -> bool:
+    keys = [key for key, _ in selector.match_labels] + [each.key for each in selector.match_expressions]
+    return _NAMESPACE_NAME in keys
 
 
 class MatchCounts:
