@@ -31,6 +31,29 @@ def test_no_proxy_takes_wildcards(monkeypatch, no_proxy, host, proxy):
     assert _proxy_from_environment(f"https://{host}") == proxy
 
 
+@pytest.mark.parametrize(
+    ("no_proxy", "server", "proxy"),
+    [
+        ("api.corp.example:443", "https://api.corp.example", None),
+        ("corp.example:443", "https://api.corp.example/k8s", None),
+        ("192.0.2.1:443", "https://192.0.2.1", None),
+        ("[2001:db8::1]:443", "https://[2001:db8::1]", None),
+        ("[2001:db8::1]", "https://[2001:db8::1]", None),
+        ("api.corp.example:80", "http://api.corp.example", None),
+        ("api.corp.example", "https://api.corp.example", None),
+        (".corp.example", "https://corp.example", None),
+        ("api.corp.example:443", "http://api.corp.example", PROXY),
+        ("api.corp.example:443", "https://api.corp.example:6443", PROXY),
+        ("api.corp.example:6443", "https://api.corp.example", PROXY),
+    ],
+)
+def test_no_proxy_matches_a_server_by_its_default_port(monkeypatch, no_proxy, server, proxy):
+    monkeypatch.setenv("http_proxy", PROXY)
+    monkeypatch.setenv("https_proxy", PROXY)
+    monkeypatch.setenv("no_proxy", no_proxy)
+    assert _proxy_from_environment(server) == proxy
+
+
 @pytest.fixture(autouse=True)
 def no_pauses(monkeypatch):
     monkeypatch.setattr(api, "backoff", lambda *_: 0)
