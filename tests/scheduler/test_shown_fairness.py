@@ -260,6 +260,16 @@ def test_why_leaves_out_reclaim_where_it_cannot_help(options, late, names_borrow
     assert "Reclaim" not in str(answer)
 
 
+def test_each_job_of_a_list_is_told_about_its_own_queue_and_resource():
+    waiting = [*pods("a", 1, "new"), *pods("default", 1, "cpu", gpus=0, cpu=50), *pods("default", 1, "gpu")]
+    manifests = [*WEIGHTED, *pods("a", 1, gpus=16, cpu=100, nodeName="n"), *waiting]
+    assert [borrowed(answer) for answer in after_run(manifests, "drf").why()] == [
+        [],
+        ["Borrowed: queue a holds 100 CPUs and deserves 50."],
+        ["Borrowed: queue a holds 16 GPUs and deserves 15."],
+    ]
+
+
 @pytest.mark.parametrize(
     ("manifests", "policy"), [(paper(), "drf"), (paper(), "hdrf"), (WEIGHTS, "drf"), (DEPARTMENTS, "hdrf")]
 )
