@@ -234,6 +234,18 @@ def test_a_service_that_is_replaced_within_one_request_keeps_nothing(kind):
     assert not warned(engine, "Kueue")
 
 
+def test_an_unchanged_job_keeps_the_priority_of_its_finished_pod_after_an_eviction():
+    templates = {"head": with_spec(template(), priorityClassName="high"), "worker": template()}
+    jobs = [{"name": name, "template": {"spec": {"template": pod}}} for name, pod in templates.items()]
+    manifest = queued("jobset.x-k8s.io/v1alpha2", "JobSet", "a", "x", replicatedJobs=jobs)
+    engine = cluster(queue("x", 2), HIGH, CLASSES)
+    bound(engine, manifest)
+    engine.finish(min(engine.bindings))
+    engine.apply(manifest)
+    assert bound(engine, queue("x", 2, stopPolicy="HoldAndDrain"), job("b", "x", 2, priority=1)) == {}
+    assert bound(engine, queue("x", 2)) == {"a": 1}
+
+
 def test_a_job_that_grows_takes_its_new_queue_without_a_warning():
     engine = cluster(queue("x", 1), queue("y", 2), job("a", "x", completions=9))
     assert after(engine, job("a", "y", 2, completions=9)) == {"a": 2}
