@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from gangsched import GangschedError
 from tests.scheduler.traces.lists.test_whole_jobs import (
     DRIVER,
     HOUR,
@@ -171,6 +172,17 @@ def test_a_template_has_the_listed_pods_priority_unless_it_names_another_class(w
     items[-1]["spec"] |= {"priority": 100, "priorityClassName": "standard"}
     run = replay(priority_class("low", 5), *items, *job("rival", 8, 600, 900, priority=50))
     assert bool(run.evictions) == is_evicted
+
+
+@pytest.mark.parametrize("fault", [{"count": "2"}, {"template": {"spec": {"containers": []}}}])
+def test_a_bad_pod_set_adds_no_pod_and_is_warned_of(fault):
+    items = mpi_job()
+    items[1]["spec"]["podSets"][1] |= fault
+    run = replay(*items)
+    assert len(run.pods) == 1
+    assert any("bad podSets" in line for line in run.summary["warnings"])
+    with pytest.raises(GangschedError, match=r"podSets\[1\]"):
+        replay(*items, format="workloads")
 
 
 def test_added_workers_wait_in_the_gang_of_their_launcher():
