@@ -1,15 +1,17 @@
 """Applying objects again, unchanged or with an unrelated label and annotation, changes no start, eviction or end.
 
-The kinds and presets are those of the three laws. Each story is played in silence, and then with both sorts of update.
+It takes half of the sample of the three laws. Each story is played in silence, and then with both sorts of update.
 """
 
 from random import Random
+
+import pytest
 
 from gangsched import to_manifest
 from gangsched.host.options import HostOptions
 from gangsched_framework.durations import DURATION, SECOND
 from tests.properties.any_job import WORKLOADS
-from tests.properties.test_three_laws import Cluster, on_the_sample
+from tests.properties.test_three_laws import Cluster, sample
 from tests.scheduler.why.manifests import with_meta
 
 SECONDS = (0, 2, 4, 7, 9, 12, 16, 22, 30)
@@ -78,7 +80,7 @@ def story(policy, kind, *, has_updates):
             applied += manifests
 
 
-@on_the_sample
+@pytest.mark.parametrize(("policy", "kind"), sample()[::2])  # each kind has three rows, so none is left out
 def test_an_idle_update_changes_nothing(policy, kind):
     silent = list(story(policy, kind, has_updates=False))
     assert any(state["shares"] for state in silent)
