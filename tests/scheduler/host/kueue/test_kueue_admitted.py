@@ -95,8 +95,8 @@ def test_a_volcano_job_grows_back_under_the_preset():
         assert bound(engine, manifest) == {"a": size}
 
 
-def in_shared_group(name, size):
-    manifest = unlabelled(job(name, "", size, completions=20))
+def in_shared_group(name, size, **spec):
+    manifest = unlabelled(job(name, "", size, completions=20, **spec))
     manifest["spec"]["template"]["spec"]["schedulingGroup"] = {"podGroupName": "g"}
     return manifest
 
@@ -105,6 +105,16 @@ def test_the_second_job_of_a_group_grows_back():
     engine = preset(gang("g", 2)[0], in_shared_group("a", 2), in_shared_group("b", 2))
     for size in (2, 1, 2):
         assert bound(engine, in_shared_group("b", size)) == {"a": 2, "b": size}
+
+
+@pytest.mark.parametrize(("name", "other"), ["ab", "ba"])
+def test_a_resumed_job_of_a_group_runs_again(name, other):
+    engine = preset(gang("g", 2)[0], in_shared_group("a", 2), in_shared_group("b", 2))
+    bound(engine)
+    for edit in ({}, {"activeDeadlineSeconds": 9000}):
+        assert bound(engine, in_shared_group(name, 2, suspend=True, **edit)) == {other: 2}
+    assert not engine.evicted
+    assert bound(engine, in_shared_group(name, 2, suspend=False)) == {"a": 2, "b": 2}
 
 
 def test_a_resubmitted_job_does_not_evict_the_other_job_of_its_group():
