@@ -207,6 +207,33 @@ def test_under_hdrf_exhausted_gpus_count_only_if_a_job_in_line_waits_for_them(gp
     assert [key for key in engine.bindings if "-new-" in key] == [f"default/{first}-new-0"]
 
 
+@pytest.mark.parametrize(
+    ("queues", "policy", "first"),
+    [
+        ([queue("a", capability={GPU: 4})], "proportion", "b"),
+        ([queue("a", capability={GPU: 4})], "drf", "a"),  # which has no limits
+        ([{**queue("a"), "status": {"state": "Closed"}}], "hdrf", "b"),
+        ([], "drf", "b"),
+    ],
+)
+def test_a_job_is_not_next_if_its_queue_would_refuse_it_a_new_node(queues, policy, first):
+    running = [*pods("a", 4, nodeName="n"), *pods("b", 12, nodeName="n")]
+    manifests = [GPUS, *queues, queue("b"), *running, *pods("a", 1, "new"), *pods("b", 1, "new")]
+    assert top("jobs", manifests, policy).splitlines()[1].split()[0] == first
+    engine = after_run([*manifests, with_meta(node(**{GPU: 1}), name="more")], policy)
+    assert [key for key in engine.bindings if "-new-" in key] == [f"default/{first}-new-0"]
+
+
+def test_a_job_stays_next_if_a_new_node_lifts_its_queues_limit():
+    """Queue a deserves 3.75 of 15 GPUs, and 4 of 16. It ties with b, whose limit refuses nothing, and is older."""
+    queues = [queue("a"), queue("b", weight=2), queue("c")]
+    running = [*pods("a", 3, nodeName="n"), *pods("b", 6, nodeName="n"), *pods("c", 6, nodeName="n")]
+    manifests = [node(**{GPU: 15}), *queues, *running, *pods("a", 3, "new"), *pods("b", 3, "new")]
+    assert top("jobs", manifests, "proportion").splitlines()[1].split()[0] == "a"
+    engine = after_run([*manifests, with_meta(node(**{GPU: 1}), name="more")], "proportion")
+    assert [key for key in engine.bindings if "-new-" in key] == ["default/a-new-0"]
+
+
 # --- a starved queue --------------------------------------------------------------------------------------------------
 
 

@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from gangsched.engine.inspection import Inspector
 from gangsched.why.model import Simulator
+from gangsched_framework.accounting.account import TenantAccount
+from gangsched_framework.accounting.vectors import Vector, plus
+from gangsched_framework.fair_order import FairOrder, queue_refusal
 from gangsched_framework.objects import EntityKey
+from gangsched_framework.resources import CPU, MEMORY
+from gangsched_plugins.fairshare.amounts import NO_AMOUNTS, Amounts, capability_of
 from gangsched_plugins.fairshare.hdrf_book import HdrfBook
 
 
@@ -15,9 +20,28 @@ def order_once_freed(engine: Simulator) -> list[EntityKey]:
     """
     fork = Inspector(engine.fork().core)
     waiting = fork.activate_in_order()
-    orders = filter(None, (profile.fair_order for profile in fork.profiles.values()))
+    orders = [profile.fair_order for profile in fork.profiles.values() if profile.fair_order is not None]
+    if not orders:
+        return waiting
     books = (getattr(sort, "book", None) for order in orders for sort in order.plugins)
     hdrf_books = [book for book in books if isinstance(book, HdrfBook)]
     for book in hdrf_books:
         book.assume_freed(waiting)
-    return fork.activate_in_order() if hdrf_books else waiting
+    if hdrf_books:
+        waiting = fork.activate_in_order()
+    order = orders[0]  # one QueueSort serves all profiles
+    last = {job for job, tenant, request in fork.refused_by_queues(order) if _stays_refused(order, tenant, request)}
+    return sorted(waiting, key=lambda job: job in last)
+
+
+def _stays_refused(order: FairOrder, tenant: TenantAccount, request: Vector) -> bool:
+    """Whether the queue would still refuse the request if the cluster had more room.
+
+    A refusal by the deserved amounts does not count, because they rise with a new node or the end of another's job.
+    """
+    if tenant.queue is None or queue_refusal(tenant.name, tenant.queue):
+        return True
+    capability = capability_of(Amounts.written(tenant.queue.capability) or NO_AMOUNTS)
+    with_job = dict(zip(order.accounts.names, plus(tenant.allocated, request), strict=False))
+    limits = {CPU: capability.cpu, MEMORY: capability.memory, **capability.others}
+    return any(with_job.get(resource, 0) > limit for resource, limit in limits.items())
