@@ -5,6 +5,7 @@ import random
 import pytest
 
 from gangsched import GangschedError
+from tests.kueue_manifests import flavor
 from tests.scheduler.traces.lists.test_whole_jobs import (
     DRIVER,
     HOUR,
@@ -107,6 +108,42 @@ def test_a_master_that_waited_for_admission_arrives_with_its_added_workers():
     workload = admitted_at(600, its_workload(train, [pod_set(1, 4, "master"), pod_set(1, 4, "worker")]))
     run = replay(train, workload, pod("master", train, 4, 600, HOUR))
     assert [(each["bound"], each["finished"]) for each in run.pods] == [(0, 3000)] * 2
+
+
+def one_of_two_replicas(admitted):
+    """A JobSet whose two Jobs fill a node each. The list lacks the second Job, and ends with the first one's pod."""
+    parent = job_set("s", TRAINER | {"replicas": 2})
+    labels = labels_of(parent, "trainer")
+    first = batch_job("first", 1, 0, parent, labels)
+    workload = admitted_at(admitted, its_workload(parent, [pod_set(2, 8, "trainer")]))
+    return [parent, workload, first, pod("first-0", first, 8, admitted, HOUR, labels | {"job-key": "first"})]
+
+
+@pytest.mark.parametrize("policy", ["kube", "kueue"])
+def test_a_copy_arrives_with_a_job_set_that_waited_for_admission(policy):
+    run = replay(*one_of_two_replicas(admitted=600), policy=policy)
+    assert [(each["bound"], each["finished"]) for each in run.pods] == [(0, 3000)] * 2
+
+
+HOST = "kubernetes.io/hostname"
+WITH_ITS_JOB = {"topologyKey": HOST, "labelSelector": {"matchLabels": {"job-key": "first"}}}
+EXCLUSIVE = {
+    "leader": {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [WITH_ITS_JOB]}}},
+    "follower": {"nodeSelector": {HOST: "n1"}},
+}
+
+
+@pytest.mark.parametrize("role", EXCLUSIVE)
+def test_a_copy_is_not_tied_to_the_domain_of_the_pod_that_it_copies(role):
+    items = one_of_two_replicas(admitted=0)
+    items[-1]["spec"] |= EXCLUSIVE[role]
+    assert [each["bound"] for each in replay(flavor(), *items).pods] == [0, 0]
+
+
+def test_a_retry_still_follows_its_failed_pod_beside_the_copies():
+    run = replay(SWEEP, its_workload(SWEEP, [pod_set(4, 1)]), failed(ran(0, 900)), ran(900, HOUR))
+    assert max(each["finished"] for each in run.pods) == HOUR
+    assert [each["bound"] for each in run.pods if "admission" in each["pod"]] == [0] * 3
 
 
 STEPS = job_set("s", DRIVER, TRAINER, **IN_ORDER)
