@@ -80,6 +80,13 @@ def test_a_disabled_plugin_keeps_the_columns_or_is_named_with_a_cure(point, name
     assert keeps_columns(engine)
 
 
+def test_one_plugin_at_both_points_cures_a_profile_without_scores():
+    only_one = {"disabled": [{"name": "*"}], "enabled": [{"name": "NodeResourcesFit"}]}
+    engine = engine_of({"plugins": {"preScore": only_one, "score": only_one}})
+    assert causes(engine) == []
+    assert keeps_columns(engine)
+
+
 @pytest.mark.parametrize("name", PLUGINS_AT["score"])
 def test_one_score_alone_keeps_the_columns(name):
     engine = engine_of({"plugins": {"score": {"disabled": [{"name": "*"}], "enabled": [{"name": name}]}}})
