@@ -17,6 +17,8 @@ _CONFLICTS = (
     (names.PROPORTION, names.CAPACITY, "both limit the resources that a tenant may use"),
     (names.DRF, names.HDRF, "HDRF orders the jobs of a tenant as DRF does"),
 )
+_BY_DOMINANT_SHARE = (names.QUEUE_DRF, names.HDRF)
+_BY_DESERVED_AMOUNTS = (names.PROPORTION, names.CAPACITY)
 
 Points = Mapping[str, tuple[Entry, ...]]
 
@@ -24,6 +26,12 @@ Points = Mapping[str, tuple[Entry, ...]]
 def is_dynamic(points: Points, registry: Registry) -> bool:
     """Whether a profile's queueSort has a fair-share plugin. ``with_fair_share`` must have checked the points."""
     return any(registry.sorts_dynamically(entry.name) for entry in points.get("queueSort", ()))
+
+
+def orders_by_dominant_share(sorts: Sequence[str]) -> bool:
+    """Whether these queueSort plugins order the queues by dominant shares, rather than by deserved amounts."""
+    sorts_of_queues = (name for name in sorts if name in (*_BY_DOMINANT_SHARE, *_BY_DESERVED_AMOUNTS))
+    return next(sorts_of_queues, None) in _BY_DOMINANT_SHARE  # the later ones only break ties
 
 
 def with_fair_share(

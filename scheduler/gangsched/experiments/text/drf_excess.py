@@ -10,14 +10,12 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from gangsched.config.fair_share import orders_by_dominant_share
 from gangsched.experiments.run import Run
 from gangsched.replay.playing.excess import of_gpus
 from gangsched_framework.resources import CPU
-from gangsched_plugins import names
 
 _GPU = "gpu"
-_BY_DOMINANT_SHARE = (names.QUEUE_DRF, names.HDRF)
-_BY_DESERVED_AMOUNTS = (names.PROPORTION, names.CAPACITY)
 _DRF_PRESETS = ("drf", "hdrf", "fairshare")
 _CLEARLY_MORE = 1.01
 """The summary's figures are rounded, so two shares that tie can differ a little."""
@@ -43,8 +41,7 @@ def excess_under_drf(run: Run) -> Iterator[str]:
 def _orders_queues_by_dominant_share(run: Run) -> bool:
     if not run.queue_sorts:
         return run.options.get("policy") in _DRF_PRESETS
-    sorts_of_queues = (name for name in run.queue_sorts if name in (*_BY_DOMINANT_SHARE, *_BY_DESERVED_AMOUNTS))
-    return next(sorts_of_queues, None) in _BY_DOMINANT_SHARE  # the later ones only break ties
+    return orders_by_dominant_share(run.queue_sorts)
 
 
 def _mean_shares(summary: Mapping[str, Any]) -> dict[str, dict[str, float]]:
