@@ -11,12 +11,14 @@ from tests.scheduler.traces.lists.test_whole_jobs import (
     HOUR,
     IN_ORDER,
     TRAINER,
+    dumped,
     its_workload,
     job,
     job_set,
     labels_of,
     listed,
     mpi_job,
+    node,
     pod,
     replay,
 )
@@ -64,6 +66,8 @@ def test_the_pods_that_remain_after_random_removals_keep_their_durations(seed):
             name, start = f"j{number}-{index}", rng.choice([0, 300])
             items.append(pod(name, owner, gpus, start, ends[index]))
             kept[f"{owner['metadata']['namespace']}/{name}"] = ends[index] - start
+    # Kueue's quota counts no pod slots. On too few nodes, it would evict a job that it has admitted.
+    items += [dumped(node("n3")), dumped(node("n4"))]
     run = replay(*items, **[{}, {"policy": "volcano"}, {"policy": "kueue"}][seed % 3])
     durations = {each["pod"]: each["finished"] - each["bound"] for each in run.pods}
     assert {name: durations[name] for name in kept} == kept
