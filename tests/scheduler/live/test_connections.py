@@ -42,6 +42,7 @@ def test_no_proxy_takes_wildcards(monkeypatch, no_proxy, host, proxy):
         ("api.corp.example:80", "http://api.corp.example", None),
         ("api.corp.example", "https://api.corp.example", None),
         (".corp.example", "https://corp.example", None),
+        ("api.corp.example", "https://api.corp.example:", None),
         ("api.corp.example:443", "http://api.corp.example", PROXY),
         ("api.corp.example:443", "https://api.corp.example:6443", PROXY),
         ("api.corp.example:6443", "https://api.corp.example", PROXY),
