@@ -150,6 +150,24 @@ def test_a_retry_still_follows_its_failed_pod_beside_the_copies():
     assert [each["bound"] for each in run.pods if "admission" in each["pod"]] == [0] * 3
 
 
+def failed_sweep(**spec):
+    status = {"conditions": [condition("Failed", HOUR, reason="BackoffLimitExceeded")]}
+    return [SWEEP | {"spec": SWEEP["spec"] | spec, "status": status}, its_workload(SWEEP, [pod_set(4, 1)], "Failed")]
+
+
+@pytest.mark.parametrize("policy", ["kube", "kueue"])
+def test_a_failed_job_gets_the_retry_that_it_has_deleted(policy):
+    attempts = [(0, 900), (900, 1800), (0, HOUR)]
+    run = replay(*failed_sweep(), *(failed(ran(*each)) for each in attempts), policy=policy)
+    deleted = [(1800, HOUR), (0, HOUR), (0, HOUR)]
+    assert sorted((each["bound"], each["finished"]) for each in run.pods) == sorted(attempts + deleted)
+
+
+@pytest.mark.parametrize(("spec", "ends"), [({"backoffLimitPerIndex": 0}, [900, HOUR]), ({}, [3400, 3450, 3500, HOUR])])
+def test_a_job_gets_no_retry_that_it_may_never_have_created(spec, ends):
+    assert len(runs(*failed_sweep(**spec), *(failed(ran(0, end)) for end in ends))) == 4
+
+
 STEPS = job_set("s", DRIVER, TRAINER, **IN_ORDER)
 
 
