@@ -144,6 +144,21 @@ def test_a_copy_is_not_tied_to_the_domain_of_the_pod_that_it_copies(role):
     assert [each["bound"] for each in replay(flavor(), *items).pods] == [0, 0]
 
 
+@pytest.mark.parametrize("outcome", ["Succeeded", "Failed"])
+@pytest.mark.parametrize("sizes", [(3, 2, 3), (2, 3, 1)])
+def test_each_job_of_a_job_set_gets_the_pods_that_its_own_gang_lacks(sizes, outcome):
+    parent = job_set("s", TRAINER | {"replicas": 3})
+    labels = labels_of(parent, "trainer")
+    items = [parent, its_workload(parent, [pod_set(9, 1, "trainer")], outcome)]
+    for name, size in zip("abc", sizes, strict=True):
+        owner = batch_job(name, 3, 0, parent, labels)
+        pods = [pod(f"{name}-{index}", owner, 1, 0, HOUR, labels) for index in range(size)]
+        for each in pods:
+            each["metadata"]["annotations"] = {"scheduling.k8s.io/group-name": name}
+        items += [owner, listed(VOLCANO, "PodGroup", name, 0, owner, spec={"minMember": 3}), *pods]
+    assert [each["bound"] for each in replay(*items).pods] == [0] * 9
+
+
 def test_a_retry_still_follows_its_failed_pod_beside_the_copies():
     run = replay(SWEEP, its_workload(SWEEP, [pod_set(4, 1)]), failed(ran(0, 900)), ran(900, HOUR))
     assert max(each["finished"] for each in run.pods) == HOUR
