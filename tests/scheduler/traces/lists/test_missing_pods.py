@@ -86,6 +86,8 @@ ADDED = {
     "two waves": ("Succeeded", [ran(0, 1800), ran(1800, HOUR)], [1800, 1800]),
     "one explains the end": ("Succeeded", [ran(100, 900)], [800, 800, HOUR]),
     "a replaced pod is no example": ("Succeeded", [failed(ran(0, 100)), ran(100, HOUR)], [3500] * 3),
+    "a first attempt goes before a retry": ("Succeeded", [failed(ran(0, 90)), ran(90, HOUR), ran(0, 900)], [900] * 2),
+    "a missing retry copies a run": ("Succeeded", [failed(ran(0, 90)), ran(0, 900), ran(0, HOUR)], [900, HOUR]),
     "a pod stopped at the end counts": ("Succeeded", [ran(0, HOUR), failed(ran(9, HOUR))], [HOUR - 9, HOUR]),
     "a failure stops the others": ("Failed", [ran(0, 900), failed(ran(0, HOUR))], [HOUR] * 2),
     "a retry counts once": ("Failed", [failed(ran(0, 900)), failed(ran(910, HOUR))], [HOUR] * 3),
@@ -181,6 +183,24 @@ def test_a_failed_job_gets_the_retry_that_it_has_deleted(policy):
 @pytest.mark.parametrize(("spec", "ends"), [({"backoffLimitPerIndex": 0}, [900, HOUR]), ({}, [3400, 3450, 3500, HOUR])])
 def test_a_job_gets_no_retry_that_it_may_never_have_created(spec, ends):
     assert len(runs(*failed_sweep(**spec), *(failed(ran(0, end)) for end in ends))) == 4
+
+
+@pytest.mark.parametrize("in_job_set", [False, True])
+@pytest.mark.parametrize("outcome", ["Succeeded", "Failed"])
+@pytest.mark.parametrize("has_its_retry", [False, True])
+def test_a_retry_makes_no_job_too_large_for_its_quota(in_job_set, outcome, has_its_retry):
+    parent = job_set("s", TRAINER) if in_job_set else None
+    labels = parent and labels_of(parent, "trainer")
+    owner = batch_job("train", 4, 0, parent, labels)
+    pods = [failed(pod("first", owner, 4, 0, 900, labels)), pod("other", owner, 4, 0, HOUR, labels)]
+    if has_its_retry:
+        pods.append(pod("retry", owner, 4, 900, HOUR, labels))
+    if outcome == "Failed":
+        owner["status"] = {"conditions": [condition("Failed", HOUR)]}
+        pods = map(failed, pods)
+    workload = its_workload(parent or owner, [pod_set(4, 4, "trainer")], outcome)
+    run = replay(*filter(None, [parent, owner]), workload, *pods, policy="kueue")
+    assert sorted((each["bound"], each["finished"]) for each in run.pods) == [(0, 900), *[(0, HOUR)] * 3, (900, HOUR)]
 
 
 STEPS = job_set("s", DRIVER, TRAINER, **IN_ORDER)
