@@ -39,9 +39,9 @@ def excess_under_drf(run: Run) -> Iterator[str]:
 
 
 def _orders_queues_by_dominant_share(run: Run) -> bool:
-    if not run.queue_sorts:
+    if not run._queue_sorts:
         return run.options.get("policy") in _DRF_PRESETS
-    return orders_by_dominant_share(run.queue_sorts)
+    return orders_by_dominant_share(run._queue_sorts)
 
 
 def _mean_shares(summary: Mapping[str, Any]) -> dict[str, dict[str, float]]:

@@ -58,7 +58,7 @@ def test_the_preset_decides_in_a_folder_without_its_configuration(tmp_path):
 def test_the_preset_decides_in_a_pickle_that_lacks_the_sorts():
     result = compare(PAPER, policies=["fifo", "drf"], processes=1, **CLUSTER)
     for run in result.runs:
-        del run.queue_sorts
+        del run._queue_sorts
     copy = pickle.loads(pickle.dumps(result))
-    assert copy.runs[1].queue_sorts == ()
+    assert copy.runs[1]._queue_sorts == ()
     assert caveats(copy)
