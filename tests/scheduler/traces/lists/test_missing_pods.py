@@ -203,6 +203,14 @@ def test_a_retry_makes_no_job_too_large_for_its_quota(in_job_set, outcome, has_i
     assert sorted((each["bound"], each["finished"]) for each in run.pods) == [(0, 900), *[(0, HOUR)] * 3, (900, HOUR)]
 
 
+@pytest.mark.parametrize("outcome", ["Succeeded", "Failed"])
+def test_a_pod_that_the_kubelet_rejected_keeps_no_copy_from_arriving_with_its_job(outcome):
+    owner = failed_sweep()[0] if outcome == "Failed" else SWEEP
+    rejected = ran(900, 900) | {"status": {"phase": "Failed", "reason": "UnexpectedAdmissionError"}}
+    run = replay(owner, its_workload(owner, [pod_set(4, 1)], outcome), rejected, ran(900, HOUR), policy="kueue")
+    assert [each["bound"] for each in run.pods] == [0] * 4
+
+
 STEPS = job_set("s", DRIVER, TRAINER, **IN_ORDER)
 
 
