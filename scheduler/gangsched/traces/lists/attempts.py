@@ -12,6 +12,7 @@ from attrs import frozen
 from gangsched.manifests.dumps.server import failure_of
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig, text_at
+from gangsched.manifests.workloads.keys import JOB, kind_name
 
 
 class Run(NamedTuple):
@@ -67,6 +68,7 @@ def replicas_of(pods: Sequence[ListedPod]) -> list[Replica]:
 
 def retried_until_it_failed(owner: Raw) -> bool:
     """Whether it is a failed batch Job that replaced each pod that failed earlier."""
-    is_failed_job = owner.get("apiVersion") == "batch/v1" and failure_of(owner) is not None
+    kind = kind_name(text_at(owner, "apiVersion"), text_at(owner, "kind"))
+    is_failed_job = kind == JOB and failure_of(owner) is not None
     may_give_up_a_pod = dig(owner, "spec", "backoffLimitPerIndex") is not None
     return is_failed_job and not may_give_up_a_pod
