@@ -126,6 +126,14 @@ def test_a_configuration_stands_in_where_the_scenario_brings_none(tmp_path: Path
     assert conform(path, "-c", str(file)).exit_code == 0  # no profile of this name, so the pod is not ours
 
 
+@pytest.mark.slow
+def test_the_verb_reads_the_whole_folder_of_recordings() -> None:
+    """The help and the README advise this folder. A file of another format in it would end the command."""
+    result = conform(str(HERE), "-k", "walkthrough")
+    assert result.exit_code == 0, result.output
+    assert result.output.endswith(" passed, 0 failed\n")
+
+
 # --- what cannot be played ------------------------------------------------------------------------------------------
 
 
