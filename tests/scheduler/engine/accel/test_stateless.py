@@ -1,5 +1,6 @@
 """A plugin that declares ``stateless`` is called less, and every decision stays that of the plain algorithm."""
 
+from copy import copy, deepcopy
 from datetime import timedelta
 from random import Random
 from zlib import crc32
@@ -51,6 +52,28 @@ def calls_for_five_jobs(plugin):
 def test_pods_share_answers_although_they_differ_in_a_field_that_the_plugin_never_reads():
     # The first pod shows what the plugin reads, and the second fills the cache. Then only the changed node is scored.
     assert calls_for_five_jobs(Counted()) == 20 + 20 + 3
+
+
+def test_pods_share_answers_if_their_specs_differ_but_not_in_the_requests():
+    plugin = Counted()
+    engine = engine_with(plugin, nodes=20)
+    engine.apply(make_pod(f"p{at}").image(f"train:{at}").requests(gpu=1).obj() for at in range(5))
+    engine.run()
+    assert len(plugin.asked) == 20 + 20 + 3
+
+
+@pytest.mark.parametrize("copied", [lambda pod: pod, copy, deepcopy, lambda pod: evolve(pod, labels={})])
+def test_pods_with_other_requests_get_their_own_answers_even_if_the_plugin_copies_them(copied):
+    class NodeByGPUs:
+        stateless = True
+
+        def filter(self, state, pod, node):
+            return None if node.name == f"n{copied(pod).incoming.requested.get(GPU)}" else unresolvable("not here")
+
+    engine, amounts = engine_with(NodeByGPUs), (1, 1, 2, 1, 3)
+    engine.apply(make_pod(f"p{at}").requests(gpu=gpus).obj() for at, gpus in enumerate(amounts))
+    engine.run()
+    assert engine.bindings == {f"default/p{at}": f"n{gpus}" for at, gpus in enumerate(amounts)}
 
 
 @pytest.mark.parametrize(
