@@ -9,6 +9,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched.engine.accel.retries.skipper import record_retries
+from gangsched.replay.playing import share_log
 from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched.replay.playing.player import Player
 from gangsched.replay.playing.share_series import ShareSeries
@@ -79,6 +80,12 @@ def test_skipping_changes_nothing(tmp_path, order, seeds):
 
         assert fast == plain, seed
         assert few <= many
+
+
+@pytest.mark.parametrize("order", ["proportion", "stable"])
+def test_skipping_changes_no_sample_of_thinned_shares(tmp_path, monkeypatch, order):
+    monkeypatch.setattr(share_log, "MOST_SAMPLES", 8)
+    test_skipping_changes_nothing(tmp_path, order, seeds=range(4))
 
 
 @pytest.mark.parametrize("order", ORDERS)
