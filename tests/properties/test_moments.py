@@ -1,6 +1,7 @@
 """A replay can be stopped at any time: a look changes nothing, and its engine goes on as the replay does."""
 
 import random
+from itertools import groupby
 
 import pytest
 
@@ -18,7 +19,7 @@ SCHEDULERS = {
     "volcano": {"policy": "volcano"},
     "kueue": {"policy": "kueue"},
 }
-TABLES = ("summary", "whole_jobs", "pods", "evictions", "queues", "shares", "causes")
+TABLES = ("summary", "whole_jobs", "pods", "evictions", "queues", "causes")
 END = 4000
 
 
@@ -65,6 +66,16 @@ def binds_of(engine):
     return binds
 
 
+def steps_of(shares):
+    """The shares as a step function: each time at which they change, with its rows. A look may add an equal sample."""
+    steps = []
+    for time, rows in groupby(shares, key=lambda row: row["time"]):
+        state = [row | {"time": None} for row in rows]
+        if not steps or state != steps[-1][1]:
+            steps.append((time, state))
+    return steps
+
+
 @pytest.mark.quick(only=["0-fifo"])
 @pytest.mark.parametrize("scheduler", SCHEDULERS)
 @pytest.mark.parametrize("seed", seeds(4, 60))
@@ -83,6 +94,7 @@ def test_a_function_that_only_looks_changes_no_figure(seed, scheduler):
     assert seen == [round(time * SECOND) for time in sorted(times)]
     for table in TABLES:
         assert getattr(looked, table) == getattr(plain, table), table
+    assert steps_of(looked.shares) == steps_of(plain.shares)
 
 
 @pytest.mark.quick(only=["0-volcano"])
