@@ -93,7 +93,7 @@ def test_queueing_the_pod_of_a_manifest_is_timed():
 
 
 def test_a_round_counts_pod_groups_and_times_each_cycle(monkeypatch):
-    monkeypatch.setattr("gangsched.bench.phases.time", SimpleNamespace(perf_counter=count().__next__))
+    monkeypatch.setattr("gangsched.bench.cycle_clock.time", SimpleNamespace(perf_counter=count().__next__))
     outcome = benchmark_engine(Benchmark(), case="CPGGang/20Nodes_4x2x3", rounds=1, limit=99)
     assert outcome.groups_per_second * outcome.seconds * outcome.pods == pytest.approx(8)
     assert outcome.cycle_seconds == [1] * 4
