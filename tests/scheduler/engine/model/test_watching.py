@@ -121,6 +121,15 @@ def test_a_trace_says_where_a_preemptor_waits_once_its_victim_has_gone():
     assert str(engine.step()).endswith("requeue: backoff until 2s")
 
 
+def test_a_backoff_that_expires_within_a_second_lasts_until_the_next_flush():
+    engine = Engine(tracing=True, feature_gates={"SchedulerPopFromBackoffQ": False})
+    engine.advance("500ms")
+    engine.apply(node("n1"), make_pod("old").requests(cpu=4).node("n1").obj())
+    engine.apply(make_pod("new").requests(cpu=4).priority(1).obj())
+    assert str(engine.step()).endswith("requeue: backoff until 2s")
+    assert engine.next_due() == 2 * 10**9
+
+
 def test_a_report_without_a_trace_prints_on_one_line():
     engine = Engine()
     engine.apply(node("n1"), TREE)
