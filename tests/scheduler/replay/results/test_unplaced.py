@@ -2,8 +2,9 @@
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import make_composite_pod_group, make_node, make_pod_group, make_pods, replay_trace
 from gangsched_framework.objects import QUEUE_NAME
+from gangsched_framework.status import unschedulable
 from tests import kueue_manifests as kueue
 from tests.plugins.queue_sort.elastic import gang, node, queue, replicas
 from tests.scheduler.replay import traces
@@ -80,3 +81,50 @@ def test_a_deadlock_of_shares_counts_neither_finished_nor_gated_pods(tmp_path, s
     start = [traces.node("n"), *map(manifests.queue, "ab"), traces.pod("done", "4", duration="5s")]
     events = [*(traces.add(0, each) for each in start), *(traces.add(9, in_queue(name)) for name in "ab")]
     assert ("deadlock of " in str(replayed(tmp_path, events, policy="proportion").warnings)) == is_deadlock
+
+
+# --- a gang that must stay in one domain ------------------------------------------------------------------------------
+
+RACKS = [
+    make_node(f"n{n}").capacity(gpu=8, pods=110).label("rack", "ab"[n % 2]).label("zone", "z").obj() for n in range(4)
+]
+IN_A_RACK = "it must fit in one rack domain, and there 0/2 nodes are available: 2 Insufficient nvidia.com/gpu"
+
+
+def confined(size, own="", of_parent=""):
+    """A gang whose pods take a node each, below a parent. Both may have a topology key."""
+    parent, child = (
+        make_composite_pod_group("tree").min_group_count(1),
+        make_pod_group("g").parent("tree").min_count(size),
+    )
+    parent = parent.topology(of_parent) if of_parent else parent
+    child = child.topology(own) if own else child
+    return [parent.obj(), child.obj(), *make_pods(size, "g").requests(gpu=8).in_group("g").obj()]
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo"])
+@pytest.mark.parametrize(("own", "of_parent"), [("rack", ""), ("", "rack"), ("rack", "zone")])
+def test_a_gang_that_exceeds_every_rack_is_told_of_its_narrowest_domain(own, of_parent, policy):
+    (reason,) = reasons_of([*RACKS, *confined(3, own, of_parent)], policy=policy)
+    assert reason.startswith(IN_A_RACK)
+
+
+class Closed:
+    def pre_filter(self, state, pod, nodes):
+        return None, unschedulable("closed today")
+
+
+@pytest.mark.parametrize(
+    ("job", "options"),
+    [
+        (confined(5), {}),
+        (confined(3, "row"), {}),
+        (confined(2, "rack"), {"plugins": [Closed]}),
+        (confined(5, "rack"), {"policy": "volcano"}),
+    ],
+    ids=["no key", "no node has the label", "refused before any node", "Volcano ignores the key"],
+)
+def test_a_rejection_that_no_domain_explains_names_none(job, options):
+    (reason,) = reasons_of([*RACKS, *job], **options)
+    assert reason
+    assert "must fit" not in reason
