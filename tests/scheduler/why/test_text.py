@@ -228,3 +228,8 @@ def test_the_edit_of_a_workload_names_its_namespace(meta, namespace):
     head = {"apiVersion": "batch/v1", "kind": "Job"}
     edit = WorkloadEdit({**head, "metadata": {"name": "j", **meta}}, ())
     assert edit.document() == {**head, "namespace": namespace, "name": "j", "jsonPatch": []}
+
+
+def test_a_path_that_is_longer_than_a_line_stays_whole():
+    path = 'spec.template.metadata.annotations["scheduling.volcano.sh/queue-name"]'
+    assert fitted([f"remove {path} from it"], 40) == ["remove", f"     {path}", "     from it"]
