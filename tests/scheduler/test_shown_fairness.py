@@ -287,6 +287,13 @@ def test_why_leaves_out_reclaim_where_it_cannot_help(options, late, names_borrow
     assert "Reclaim" not in str(answer)
 
 
+def test_why_blames_no_queue_of_equal_dominant_share_although_the_job_fits_what_its_queue_deserves():
+    *others, _ = paper()
+    (answer, *_) = after_run([*others, deployment("b", 2, {"cpu": 3, "memory": "1Gi"})], "drf").why()
+    assert (answer.cause, borrowed(answer)) == ("capacity", [])
+    assert "Reclaim" not in answer.preemption
+
+
 def test_each_job_of_a_list_is_told_about_its_own_queue_and_resource():
     waiting = [*pods("a", 1, "new"), *pods("default", 1, "cpu", gpus=0, cpu=50), *pods("default", 1, "gpu")]
     manifests = [*WEIGHTED, *pods("a", 1, gpus=16, cpu=100, nodeName="n"), *waiting]
