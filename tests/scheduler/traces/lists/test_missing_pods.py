@@ -1,10 +1,12 @@
 """A finished job keeps its listed pods, and gets those that its Workload shows beyond them. Each job lasts an hour."""
 
+import json
 import random
+from pathlib import Path
 
 import pytest
 
-from gangsched import GangschedError
+from gangsched import GangschedError, replay_trace
 from tests.kueue_manifests import flavor
 from tests.scheduler.traces.lists.test_whole_jobs import (
     DRIVER,
@@ -22,7 +24,7 @@ from tests.scheduler.traces.lists.test_whole_jobs import (
     pod,
     replay,
 )
-from tests.scheduler.traces.lists.test_workload_list import condition, pod_set
+from tests.scheduler.traces.lists.test_workload_list import as_list, condition, pod_set
 from tests.scheduler.why.manifests import VOLCANO, priority_class, template
 
 
@@ -293,3 +295,50 @@ def test_added_workers_wait_in_the_gang_of_their_launcher():
     group = listed(VOLCANO, "PodGroup", "gang", 0, train, spec={"minMember": 3})
     run = replay(*job("earlier", 8, -600, 600), train, *items, launcher, group, policy="volcano")
     assert sorted(each["bound"] for each in run.pods) == pytest.approx([0, 1200, 1200, 1200], abs=2)
+
+
+# --- joined exports ---------------------------------------------------------------------------------------------------
+
+EARLY_JOB = job("report", 0, 500, 600)
+"""Its end is the last change that the first export shows."""
+
+
+def joined(*exports):
+    """The replay of these exports, joined as with ``cat``."""
+    lists = (as_list([dumped(node("n1")), dumped(node("n2")), *EARLY_JOB, *items]) for items in exports)
+    Path("exports.json").write_text("\n".join(map(json.dumps, lists)))
+    return replay_trace("exports.json", quiet=True)
+
+
+def run_times_on_gpus(run):
+    return {each["pod"].partition("/")[2]: each["finished"] - each["bound"] for each in run.pods if each["gpus"]}
+
+
+def running_mpi_job(workers):
+    train, workload, *_ = mpi_job(outcome="")
+    pods = [pod(f"worker-{number}", train, 8, 0, None) for number in range(workers)]
+    return [train, workload, *job("launcher", 0, end=None, owner=train), *pods]
+
+
+@pytest.mark.parametrize("workers", [1, 2])
+def test_workers_that_were_cleaned_up_between_two_exports_end_with_their_workload(workers):
+    run = joined(running_mpi_job(workers), mpi_job())
+    assert list(run_times_on_gpus(run).values()) == [HOUR, HOUR]
+    assert run.pods == joined(mpi_job()).pods
+    assert not any(each["estimated"] for each in run.jobs)
+
+
+def test_vanished_workers_keep_their_estimate_while_their_workload_has_not_finished():
+    run = joined(running_mpi_job(workers=2), running_mpi_job(workers=0))
+    assert run_times_on_gpus(run).keys() == {"worker-0", "worker-1"}
+
+
+def test_the_vanished_pods_of_an_owner_with_a_pod_left_do_not_last_until_its_end():
+    sets = [pod_set(4, 1)]
+    pods = [pod(f"sweep-{number}", SWEEP, 1, 0, None) for number in range(4)]
+    first = [SWEEP, its_workload(SWEEP, sets, outcome=""), *pods]
+    second = [SWEEP, its_workload(SWEEP, sets), pod("sweep-0", SWEEP, 1, 0, HOUR)]
+    run_times = run_times_on_gpus(joined(first, second))
+    assert run_times.pop("sweep-0") == HOUR
+    assert len(run_times) == 3
+    assert max(run_times.values()) < HOUR
