@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, Evict
 from gangsched.engine.model.settings import SECOND, Settings
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
@@ -77,3 +77,23 @@ def test_a_long_backlog_is_served_as_by_the_oracle(seed):
         objects = pick(([], [], [node("n2", pick((2, 6)))]))
         assert list(fast.bindings.items()) == list(plain.bindings.items())
     assert len(fast.core.world.pods) > 2 * len(fast.bindings) > 0
+
+
+def test_a_queue_that_has_reclaimed_more_pods_than_it_deserves_loses_one_in_the_same_action():
+    tiers = [{"plugins": [{"name": "gang"}]}, {"plugins": [{"name": "proportion"}, {"name": "predicates"}]}]
+
+    def running(name, pods, on):
+        group = make_pod_group(name).min_count(pods).annotation(QUEUE_NAME, name).obj()
+        tasks = [task(f"{name}-{index}", name).requests(cpu=1) for index in range(pods)]
+        return [group, *(each.node(on).phase("Running").obj() for each in tasks)]
+
+    def victims(accelerators):
+        engine = Engine({"actions": "enqueue, allocate, reclaim", "tiers": tiers}, accelerators=accelerators)
+        engine.apply(make_node("n1").capacity(cpu=64, pods=4).obj(), make_node("n2").capacity(cpu=64, pods=8).obj())
+        engine.apply(Queue("a", priority=1), Queue("b"), Queue("c"), running("a", 4, "n1"), running("c", 8, "n2"))
+        engine.apply(job("a-waits", pods=2, minimum=2, queue="a"), job("b-waits", queue="b"))
+        return [each.pod for each in engine.step().decisions if isinstance(each, Evict)]
+
+    plain = victims(accelerators=False)
+    assert plain[-1].startswith("default/a-")
+    assert victims(accelerators=True) == plain
