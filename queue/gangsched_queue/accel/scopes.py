@@ -16,13 +16,14 @@ from attrs import frozen
 
 from gangsched_framework.interface import PreEnqueuePlugin
 from gangsched_framework.runtime.run_queueing import questions_of
+from gangsched_queue.pre_enqueue import scope_of
 
 
 class ScopedPlugins:
     """The PreEnqueue plugins of one profile, sorted into pod plugins and tree plugins."""
 
     def __init__(self, plugins: Sequence[PreEnqueuePlugin] = ()) -> None:
-        scopes = {plugin.name: getattr(plugin, "pre_enqueue_scope", "") for plugin in plugins}
+        scopes = {plugin.name: scope_of(plugin) for plugin in plugins}
         self._names = tuple(scopes)
         self.pod_plugins = frozenset(name for name, scope in scopes.items() if scope == "pod")
         self.tree_plugins = tuple(name for name, scope in scopes.items() if scope == "tree")

@@ -4,7 +4,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, replay_trace
-from gangsched_framework.api import unschedulable
+from gangsched_framework.api import Action, ClusterEvent, ClusterEventWithHint, CustomKind, Preemption, unschedulable
 from gangsched_framework.durations import SECOND
 from gangsched_framework.interface import PostFilterResult
 from gangsched_framework.objects import Namespace
@@ -184,3 +184,55 @@ def test_why_names_a_job_that_has_overrun_in_one_sentence():
     engine.run_until("1m")
     text = " ".join(str(engine.why("small")).split())
     assert f"which the nodes have free, but {BEHIND_OVERRUN}." in text
+
+
+# --- custom objects ---------------------------------------------------------------------------------------------------
+
+FREEZE = CustomKind("example.com/v1", "Freeze", namespaced=False)
+
+
+def freeze(**status):
+    return {"apiVersion": "example.com/v1", "kind": "Freeze", "metadata": {"name": "release"}, "status": status}
+
+
+class ReadsFreezes:
+    custom_kinds = (FREEZE,)
+
+    def __init__(self, args, handle):
+        self.freezes = handle.lister(FREEZE)
+
+    def events_to_register(self):
+        return [ClusterEventWithHint(ClusterEvent(FREEZE, Action.DELETE))]
+
+
+class NoGangs(ReadsFreezes):
+    def placement_feasible(self, state, group, progress):
+        return unschedulable("gangs are frozen") if self.freezes.get("release") else None
+
+
+class NoVictims(Preemption):
+    custom_kinds = (FREEZE,)
+
+    def victims(self, preemptor, running):
+        return () if self.handle.lister(FREEZE).get("release") else running
+
+
+@pytest.mark.parametrize("policy", ["fifo", "drf"])
+@pytest.mark.parametrize("plugin, free_gpus", [(NoGangs, 8), (NoVictims, 0)])
+def test_a_custom_object_wakes_a_gang_that_a_placement_or_preemption_plugin_refused(plugin, free_gpus, policy):
+    engine, group = Engine(policy=policy, plugins=[plugin]), make_pod_group("g").min_count(2).priority(9).obj()
+    pods = make_pods(2, "g").in_group(group).priority(9).requests(gpu=4).obj()
+    assert running_after(engine, node(), pod("old", 8 - free_gpus).node("n").obj(), freeze(), group, pods) == set()
+    engine.delete("freeze/release")
+    assert running_after(engine) >= {"g-0", "g-1"}
+
+
+def test_a_custom_object_that_only_a_filter_lists_is_no_release():
+    class Refuses(ReadsFreezes):
+        def filter(self, state, pod, node):
+            return unschedulable("it has no licence")
+
+    engine = Engine(policy="fifo", plugins=[Refuses])
+    running_after(engine, node(), pod("a", 1).obj())
+    engine.apply(freeze(attempts=1))
+    assert engine.step() is None
