@@ -5,7 +5,7 @@ from unittest.mock import patch
 import pytest
 from attrs import evolve
 
-from gangsched import Engine, make_node, make_pod_group, make_pods
+from gangsched import Engine, make_composite_pod_group, make_node, make_pod_group, make_pods
 from gangsched_framework.api import unresolvable
 from gangsched_framework.claims.volumes import CSINode, PersistentVolume, PersistentVolumeClaim, StorageClass
 from gangsched_framework.durations import SECOND
@@ -60,9 +60,11 @@ def test_no_volume_plugin_is_asked_about_a_node(topology):
     assert (len(engine.bindings), check.call_count) == (4, 0)
 
 
-def test_a_gang_in_a_rack_is_not_tried_in_every_rack():
+def test_a_tree_in_a_rack_is_not_tried_in_every_rack():
     engine = engine_with(VOLUME, CLAIM, nodes=40)
-    engine.apply(gang("a", topology="rack"))
+    child, *pods = gang("a")
+    root = make_composite_pod_group("t").min_group_count(1).topology("rack").obj()
+    engine.apply(root, evolve(child, parent_name="t"), pods)
     with patch.object(VolumeBinding, "_writes", return_value=()) as reserve:
         engine.run()
     assert len(engine.bindings) == 2
