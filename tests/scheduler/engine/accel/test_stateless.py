@@ -494,3 +494,24 @@ def test_gangs_whose_fit_depends_on_the_scores_fail_as_in_the_plain_algorithm(se
         return log
 
     assert story(idle=True) == story(oracle=True)
+
+
+def test_equal_requests_share_no_failure_if_normalize_score_may_read_more_of_the_pod():
+    class Speed:
+        stateless = True
+
+        def score(self, state, pod, node):
+            return int(node.labels["speed"]) * pod.incoming.requested.get("nvidia.com/gpu")
+
+        def normalize_score(self, state, pod, nodes, scores):
+            if pod.labels["tier"] == "cheap":  # such a pod prefers slow nodes
+                scores[:] = [100 - score for score in scores]
+
+    engine = Engine(plugins=[Speed])
+    engine.apply(make_node("fast").label("speed", "9").capacity(gpu=8, pods=9).obj())
+    engine.apply(make_node("slow").label("speed", "1").capacity(gpu=4, pods=9).obj())
+    for tier in ("gold", "cheap"):  # the small pod of gold takes the only node that fits the large one
+        pods = [make_pod(f"{tier}-{gpus}").requests(gpu=gpus).label("tier", tier).in_group(tier) for gpus in (4, 8)]
+        engine.apply(make_pod_group(tier).min_count(2).obj(), [pod.obj() for pod in pods])
+        engine.run()
+    assert engine.bindings == {"default/cheap-4": "slow", "default/cheap-8": "fast"}

@@ -244,4 +244,7 @@ class AnswerCache:
             if not is_cacheable(each) or prepares_state(each) or each.plugin.name in self._readers:
                 return None
             parts.append(self._sign(each, pod))
+            # NormalizeScore gets the real pod, so equal requests alone do not make the final scores equal.
+            if hasattr(each.plugin, "normalize_score") and "incoming" in self._reads_of(each).fields:
+                parts.append(pod.spec)
         return None if None in parts else tuple(parts)
