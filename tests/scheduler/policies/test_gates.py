@@ -232,11 +232,12 @@ def test_until_ends_a_replay_whose_filter_always_names_a_later_time(policy):
     assert starts(replayed([row("a")], Never, policy=policy, until="1h")) == {"a": None}
 
 
-def test_a_timed_gate_leaves_another_gate_its_periodic_retry():
+@pytest.mark.parametrize("running_for", [60, 20 * HOUR])
+def test_a_timed_gate_leaves_another_gate_its_periodic_retry(running_for):
     class DataIsReady(Clocked):
         def pre_enqueue(self, pod):
             is_refused = gpus_of(pod) == 2 and self.clock.time < 5 * HOUR * SECOND
             return unresolvable("its data has not arrived") if is_refused else None
 
-    rows = [row("long", duration=20 * HOUR, gpus=1), row("train", gpus=2), row("large", gpus=6)]
+    rows = [row("long", duration=running_for, gpus=1), row("train", gpus=2), row("large", gpus=6)]
     assert 5 * HOUR <= starts(replayed(rows, DailyLimit, DataIsReady, policy="fifo"))["train"] <= 5 * HOUR + 330
