@@ -51,6 +51,18 @@ def test_the_areas_under_drf(seed):
     assert_areas_are_true(replay_trace(jobs, NODES, policy="drf", quiet=True).shares, jobs)
 
 
+@pytest.mark.parametrize("seed", seeds(1, 6))
+@pytest.mark.parametrize("is_regular", [True, False], ids=["hourly", "random"])
+def test_the_area_of_short_jobs_that_recur_faster_than_the_samples(is_regular, seed):
+    draw, hours = random.Random(seed), NIGHTS * 24
+    jobs = [{"name": "service", "submit": 0, "duration": NIGHTS * DAY, "gpus": 1, "queue": "serving"}]
+    for hour in range(hours - 1):
+        submit = hour * HOUR + 300 * seed if is_regular else draw.randrange((hours - 1) * HOUR)
+        jobs.append({"name": f"job-{hour}", "submit": submit, "duration": 600, "gpus": 8, "queue": "reports"})
+    jobs.sort(key=lambda job: job["submit"])
+    assert_areas_are_true(replay_trace(jobs, NODES, policy="drf", quiet=True).shares, jobs)
+
+
 @pytest.mark.parametrize("seed", seeds(1, 2))
 def test_the_areas_of_a_report_under_kube(seed, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

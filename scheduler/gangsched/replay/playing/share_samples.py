@@ -1,0 +1,105 @@
+"""Chooses the times at which a replay's table of shares has rows.
+
+A short replay has a sample at every instant. A longer one first drops those at which nothing changed. If there are
+still too many, it keeps only the states that it finds on an even grid of times.
+
+The grid does not depend on the states, so each state is found in proportion to how long it lasts. The area under a
+queue's curve then stays true. Taking the first instant after a pause would favour arrivals, and so the busy states.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from statistics import median_low
+
+from attrs import define
+
+from gangsched.replay.playing.deserved import Array
+
+
+@define(eq=False)
+class Sample:
+    """The state at one time.
+
+    ``instant`` is the position in its batch of an instant with that state. ``amounts`` has allocated and deserved, by
+    queue and resource.
+    """
+
+    time: int
+    instant: int
+    queues: Sequence[str] = ()
+    resources: Sequence[str] = ()
+    amounts: Array | None = None
+
+
+@define(eq=False)
+class _State:
+    """The cluster between two changes. The grid finds it from ``begins`` until ``ends``."""
+
+    sample: Sample
+    begins: int
+    follows_empty: bool
+    """Whether the cluster was empty before. That time has no rows, so it counts for this state."""
+    ends: int = 0
+
+    def is_on_grid(self, distance: int) -> bool:
+        """Return whether the state spans a multiple of ``distance``. If so, move its sample to the first one."""
+        first = self.begins + -self.begins % distance
+        if first >= self.ends:
+            return False
+        if not self.follows_empty:
+            self.sample.time = first
+        return True
+
+
+class Samples:
+    """Keeps at most ``most`` samples in ``kept``, of which the last has the present state.
+
+    Once they are thinned, only the times of the changes decide. So it does not matter which retries a replay skips.
+    """
+
+    def __init__(self, most: int) -> None:
+        self.kept: list[Sample] = []
+        self.takes_every_instant = True
+        self._most = most
+        self._states: list[_State] = []
+        # A power of two, in nanoseconds. A grid of whole minutes would always find an hourly job in the same phase.
+        self._distance = 1
+
+    def add_instant(self, time: int, instant: int) -> None:
+        """Sample an instant at which nothing has changed so far. Call this only while ``takes_every_instant``."""
+        if len(self.kept) < self._most:
+            self.kept.append(Sample(time, instant))
+        else:
+            self.takes_every_instant = False
+            self.kept = [state.sample for state in self._states]
+
+    def add_change(self, time: int, instant: int, *, was_empty: bool) -> None:
+        """Begin a new state at the latest instant. The previous one stays only if the grid finds it."""
+        begins = self._end_state(time, was_empty=was_empty) if self._states else time
+        if not self.takes_every_instant:
+            self.kept.append(Sample(time, instant))
+        self._states.append(_State(self.kept[-1], begins, was_empty))
+        while len(self.kept) > self._most:
+            self._thin()
+
+    def _end_state(self, time: int, *, was_empty: bool) -> int:
+        """End the present state, and return from when the grid finds the next one."""
+        state = self._states[-1]
+        state.ends = time
+        if was_empty or not state.is_on_grid(self._distance):
+            self._states.pop()
+            if not self.takes_every_instant:
+                self.kept.pop()
+        return state.begins if was_empty else time
+
+    def _thin(self) -> None:
+        """At least double the distance. The new grid is a part of the old one, so it finds no state that is gone."""
+        *ended, present = self._states
+        if self._distance == 1:  # doubling from a nanosecond would take forty rounds
+            typical_length = median_low(state.ends - state.begins for state in ended)
+            self._distance = 1 << (typical_length // 4).bit_length()
+        self._distance *= 2
+        found = [state for state in ended if state.is_on_grid(self._distance)]
+        self._states = [*found, present]
+        self.kept = [state.sample for state in self._states]
