@@ -328,6 +328,17 @@ def test_workers_that_were_cleaned_up_between_two_exports_end_with_their_workloa
     assert not any(each["estimated"] for each in run.jobs)
 
 
+def test_a_ray_job_that_has_shut_its_cluster_down_ends_with_its_workload():
+    workers = {"groupName": "workers", "replicas": 2, "template": template(8)}
+    spec = {"headGroupSpec": {"template": template(0)}, "workerGroupSpecs": [workers]}
+    ray = listed("ray.io/v1", "RayJob", "ray", spec={"rayClusterSpec": spec, "submissionMode": "HTTPMode"})
+    cluster = listed("ray.io/v1", "RayCluster", "ray-cluster", 0, ray, spec=spec)
+    sets = [pod_set(1, 0, "head"), pod_set(2, 8, "workers")]
+    pods = [pod("head", cluster, 0, 0, None), *(pod(f"worker-{number}", cluster, 8, 0, None) for number in range(2))]
+    run = joined([ray, its_workload(ray, sets, outcome=""), cluster, *pods], [ray, its_workload(ray, sets)])
+    assert list(run_times_on_gpus(run).values()) == [HOUR, HOUR]
+
+
 def test_vanished_workers_keep_their_estimate_while_their_workload_has_not_finished():
     run = joined(running_mpi_job(workers=2), running_mpi_job(workers=0))
     assert run_times_on_gpus(run).keys() == {"worker-0", "worker-1"}
