@@ -88,7 +88,7 @@ def test_a_deadlock_of_shares_counts_neither_finished_nor_gated_pods(tmp_path, s
 RACKS = [
     make_node(f"n{n}").capacity(gpu=8, pods=110).label("rack", "ab"[n % 2]).label("zone", "z").obj() for n in range(4)
 ]
-IN_A_RACK = "it must fit in one rack domain, and there 0/2 nodes are available: 2 Insufficient nvidia.com/gpu"
+IN_A_RACK = "must fit in one rack domain, and there 0/2 nodes are available: 2 Insufficient nvidia.com/gpu"
 
 
 def confined(size, own="", of_parent=""):
@@ -106,7 +106,7 @@ def confined(size, own="", of_parent=""):
 @pytest.mark.parametrize(("own", "of_parent"), [("rack", ""), ("", "rack"), ("rack", "zone")])
 def test_a_gang_that_exceeds_every_rack_is_told_of_its_narrowest_domain(own, of_parent, policy):
     (reason,) = reasons_of([*RACKS, *confined(3, own, of_parent)], policy=policy)
-    assert reason.startswith(IN_A_RACK)
+    assert reason.startswith(f"it {IN_A_RACK}" if own else f"its tree {IN_A_RACK}")
 
 
 class Closed:
