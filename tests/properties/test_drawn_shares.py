@@ -6,8 +6,9 @@ from collections import Counter
 from itertools import pairwise
 
 import pytest
+from matplotlib.patches import StepPatch
 
-from gangsched import replay_trace
+from gangsched import compare, replay_trace
 from gangsched.replay.playing import share_log
 from tests.budget import seeds
 from tests.scheduler.cli.command import gangsched
@@ -77,6 +78,15 @@ def test_the_areas_of_a_report_under_kube(seed, tmp_path, monkeypatch):
         assert_areas_are_true(list(csv.DictReader(file)), jobs)
 
 
+@pytest.mark.parametrize("options", [{"policy": "drf"}, {"plugins": ["Capacity"]}, {"policy": "volcano"}], ids=str)
+def test_each_job_on_an_otherwise_empty_cluster_keeps_a_sample_at_its_start(options, monkeypatch):
+    monkeypatch.setattr(share_log, "MOST_SAMPLES", 40)
+    jobs = [{"submit": 0.5 + hour * HOUR, "duration": 600, "gpus": 4, "queue": "reports"} for hour in range(30)]
+    replay = replay_trace(jobs, NODES, queues=[], quiet=True, **options)
+    running = [row["time"] for row in replay.shares if row["resource"] == GPU and row["allocated"]]
+    assert set(running) >= {job["placed"] for job in replay.whole_jobs}
+
+
 @pytest.mark.parametrize("seed", seeds(2, 8))
 def test_the_job_level_path_keeps_the_same_samples_as_the_engine(seed, monkeypatch):
     monkeypatch.setattr(share_log, "MOST_SAMPLES", 30)
@@ -84,3 +94,13 @@ def test_the_job_level_path_keeps_the_same_samples_as_the_engine(seed, monkeypat
     by_jobs, by_pods = (replay_trace(jobs, NODES, policy="drf", full_engine=full, quiet=True) for full in (False, True))
     assert by_jobs.summary["path"] != by_pods.summary["path"]
     assert by_jobs.shares == by_pods.shares
+
+
+def test_a_job_of_no_duration_does_not_double_the_chart():
+    jobs = [
+        {"submit": submit, "duration": duration, "gpus": 4, "queue": "a"} for submit, duration in ((0, HOUR), (9, 0))
+    ]
+    chart = compare(runs={"run": replay_trace(jobs, NODES, policy="drf", quiet=True)}).chart("queues")
+    (panel,) = (axes for axes in chart.axes if axes.get_title("left") == "a")
+    held = next(patch for patch in panel.patches if isinstance(patch, StepPatch)).get_data().values
+    assert held == pytest.approx(4)

@@ -64,10 +64,10 @@ def sizes_of_queues(runs: Sequence[Run]) -> tuple[str, Counter[str]]:
 
 def _shares_of(run: Run, queues: Sequence[str], resource: str, edges: Floats) -> dict[str, Share]:
     ends = _ends_of_samples(run)
-    samples: dict[str, list[Row]] = {}
+    samples: dict[str, dict[float, Row]] = {}  # by time: after a job of no duration, one time has two samples
     for row in run.shares:
         if row["resource"] == resource:
-            samples.setdefault(on_one_line(str(row["queue"])), []).append(row)
+            samples.setdefault(on_one_line(str(row["queue"])), {})[row["time"]] = row
 
     def share(rows: Sequence[Row]) -> Share:
         def means(amounts: Sequence[float]) -> Floats:
@@ -78,7 +78,7 @@ def _shares_of(run: Run, queues: Sequence[str], resource: str, edges: Floats) ->
         excess = [max(0, row["allocated"] - row["deserved"]) for row in rows]
         return Share(means([row["allocated"] for row in rows]), means([row["deserved"] for row in rows]), means(excess))
 
-    return {queue: share(samples[queue]) for queue in queues if queue in samples}
+    return {queue: share(list(samples[queue].values())) for queue in queues if queue in samples}
 
 
 def _ends_of_samples(run: Run) -> dict[float, float]:

@@ -39,7 +39,7 @@ class _State:
     sample: Sample
     begins: int
     follows_empty: bool
-    """Whether the cluster was empty before. That time has no rows, so it counts for this state."""
+    """Whether no pod has run since the cluster was empty. That time has no rows, so it counts for this state."""
     ends: int = 0
 
     def is_on_grid(self, distance: int) -> bool:
@@ -74,24 +74,31 @@ class Samples:
             self.takes_every_instant = False
             self.kept = [state.sample for state in self._states]
 
-    def add_change(self, time: int, instant: int, *, was_empty: bool) -> None:
-        """Begin a new state at the latest instant. The previous one stays only if the grid finds it."""
-        begins = self._end_state(time, was_empty=was_empty) if self._states else time
+    def add_change(self, time: int, instant: int, *, ran_pods: bool, had_pods: bool) -> None:
+        """Begin a new state at the latest instant. ``ran_pods`` and ``had_pods`` describe the previous one."""
+        begins, follows_empty = time, True
+        if self._states:
+            previous = self._states[-1]
+            # A first job may wait a moment, as for Volcano's session. That must not stand for its whole run.
+            follows_empty = not had_pods or (previous.follows_empty and not ran_pods)
+            if follows_empty:
+                begins = previous.begins
+                previous.begins, previous.follows_empty = previous.sample.time, False
+            self._end_state(time, had_pods=had_pods)
         if not self.takes_every_instant:
             self.kept.append(Sample(time, instant))
-        self._states.append(_State(self.kept[-1], begins, was_empty))
+        self._states.append(_State(self.kept[-1], begins, follows_empty))
         while len(self.kept) > self._most:
             self._thin()
 
-    def _end_state(self, time: int, *, was_empty: bool) -> int:
-        """End the present state, and return from when the grid finds the next one."""
+    def _end_state(self, time: int, *, had_pods: bool) -> None:
+        """End the present state. It stays only if the cluster had pods, and the grid finds it."""
         state = self._states[-1]
         state.ends = time
-        if was_empty or not state.is_on_grid(self._distance):
+        if not (had_pods and state.is_on_grid(self._distance)):
             self._states.pop()
             if not self.takes_every_instant:
                 self.kept.pop()
-        return state.begins if was_empty else time
 
     def _thin(self) -> None:
         """At least double the distance. The new grid is a part of the old one, so it finds no state that is gone."""
