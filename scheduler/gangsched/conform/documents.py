@@ -105,6 +105,18 @@ def _refuse_constant(text: str) -> NoReturn:
     raise ValueError(f"{text} is not a number")
 
 
+def _has_configurations(document: dict[str, Any]) -> bool:
+    """Whether each value is the recorded result of reading a configuration."""
+    are_results = (isinstance(each, dict) and ("profiles" in each or "stage" in each) for each in document.values())
+    return bool(document) and all(are_results)
+
+
+def _has_quantities(document: list[Any]) -> bool:
+    """Whether each item is the recorded result of parsing a quantity."""
+    are_results = (isinstance(item, dict) and isinstance(item.get("in"), str) for item in document)
+    return bool(document) and all(are_results)
+
+
 def _recognise(document: Any, where: str, file: Path) -> Iterator[Scenario]:
     if isinstance(document, dict):
         if document.get("format") == KUBE_FORMAT:
@@ -121,14 +133,10 @@ def _recognise(document: Any, where: str, file: Path) -> Iterator[Scenario]:
         if "want" in document and "pod" in document:
             yield _node_plugin_case(document, where)
             return
-        if document and all(isinstance(v, dict) and ("profiles" in v or "stage" in v) for v in document.values()):
+        if _has_configurations(document):
             yield from _configurations(document, where, file)
             return
-    elif (
-        isinstance(document, list)
-        and document
-        and all(isinstance(item, dict) and isinstance(item.get("in"), str) for item in document)
-    ):
+    elif isinstance(document, list) and _has_quantities(document):
         for item in document:
             yield Scenario(f"quantity/{json.dumps(item['in'])}", "quantity", where, item)
         return
