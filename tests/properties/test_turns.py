@@ -81,7 +81,9 @@ def test_a_running_job_grows_by_one_pod_or_by_one_child_at_its_minimum_while_ano
     engine = engine_with(nodes, weights, [*jobs, never_fits], policy="drf")
     groups = {obj.name: obj for job in jobs for obj in job if not isinstance(obj, Pod)}
     running, turns = set(), 0
-    for report in engine.run():
+    reports = engine.run()
+    engine.apply(node("late", 8))  # one job's minimum may have filled the cluster
+    for report in (*reports, *engine.run()):
         bound = [pod.removeprefix("default/") for pod, verdict in report.pods.items() if verdict.node]
         leaves = by_job(bound, depth=-1)
         if any(name in running for name in leaves) and sum(pod.startswith(report.entity.name) for pod in running) < 16:
