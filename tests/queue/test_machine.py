@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 from attrs import evolve
-from hypothesis import Phase, note, settings
+from hypothesis import note, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
     RuleBasedStateMachine,
@@ -41,11 +41,23 @@ ROOTS: list[Status] = [SUCCESS, unschedulable("no"), error("broken")]
 MOMENTS = st.sampled_from([SECOND // 10, SECOND, 3 * SECOND // 2, 20 * SECOND, 400 * SECOND])
 
 
+class WithSilentLonePods(Cluster):
+    """Like the model, sends no event for a lone pod's arrival. Without scopes, the fakes would register that too."""
+
+    def add_pod(self, new: Pod) -> None:
+        if new.group_name or new.node_name:
+            super().add_pod(new)
+        else:
+            self.known[new.key] = new
+            self.forest.add_pod(new)
+            self.queue.add(new, announce=False)
+
+
 class Story(RuleBasedStateMachine):
     @initialize(reverse=st.booleans())
     def begin(self, reverse: bool) -> None:
         self.scoped = Cluster(reverse=reverse)
-        self.unscoped = Cluster(scoped=False, reverse=reverse)
+        self.unscoped = WithSilentLonePods(scoped=False, reverse=reverse)
         self.naive = Naive(reverse=reverse)
         self.replaced = 1
         for name, minimum, parent in (("a", 2, "A"), ("b", 2, "A"), ("c", 2, ""), ("A", 2, "B"), ("B", 1, "")):
@@ -268,19 +280,19 @@ def test_stories_with_many_attempts(seed, monkeypatch):
         story.all_tell_the_same_story()
 
 
-LATE_REJECTOR = pytest.mark.xfail(
-    reason="only without scopes does a lone pod's arrival give a gated tree's replaced member its rejector",
-    raises=AssertionError,
-)
-KNOWN_TO_FAIL = 25
-"""limits.md names the difference. Another release of Hypothesis may draw that story from another seed."""
+@pytest.mark.xfail(reason="only without scopes does the arrival check the tree again; see limits.md")
+def test_a_lone_pods_arrival_gives_a_replaced_member_its_rejector_whatever_the_scopes():
+    clusters = Cluster(), Cluster(scoped=False)
+    for cluster in clusters:
+        cluster.add_group(group("a", 3))
+        cluster.add_pod(pod("p0", "a"))
+        cluster.add_pod(pod("p1", "a"))
+        cluster.replace_pod(pod("p1", "a", uid="second"))
+        cluster.add_pod(pod("lone"))
+    assert clusters[0].state == clusters[1].state
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100))
-def test_many_long_stories(seed: int, request) -> None:
-    limits = settings(max_examples=40, stateful_step_count=70, deadline=None)
-    if seed == KNOWN_TO_FAIL:
-        request.applymarker(LATE_REJECTOR)
-        limits = settings(limits, phases=[Phase.generate])  # shrinking would take minutes
-    run_machine(Story, seed, limits)
+def test_many_long_stories(seed: int) -> None:
+    run_machine(Story, seed, settings(max_examples=40, stateful_step_count=70, deadline=None))
