@@ -303,11 +303,11 @@ EARLY_JOB = job("report", 0, 500, 600)
 """Its end is the last change that the first export shows."""
 
 
-def joined(*exports):
+def joined(*exports, **options):
     """The replay of these exports, joined as with ``cat``."""
     lists = (as_list([dumped(node("n1")), dumped(node("n2")), *EARLY_JOB, *items]) for items in exports)
     Path("exports.json").write_text("\n".join(map(json.dumps, lists)))
-    return replay_trace("exports.json", quiet=True)
+    return replay_trace("exports.json", quiet=True, **options)
 
 
 def run_times_on_gpus(run):
@@ -328,13 +328,74 @@ def test_workers_that_were_cleaned_up_between_two_exports_end_with_their_workloa
     assert not any(each["estimated"] for each in run.jobs)
 
 
-def test_a_ray_job_that_has_shut_its_cluster_down_ends_with_its_workload():
+IN_GANG = {"scheduling.k8s.io/group-name": "gang"}
+
+
+def exports_of_a_cleaned_up_gang(*, pods=2, start=0):
+    """A PyTorchJob of two workers runs in the first export, and has neither pods nor a PodGroup in the second."""
+    roles = {"Worker": {"replicas": 2, "template": template(8)}}
+    train = listed("kubeflow.org/v1", "PyTorchJob", "train", spec={"pytorchReplicaSpecs": roles})
+    sets = [pod_set(2, 8, "worker")]
+    group = listed(VOLCANO, "PodGroup", "gang", 0, train, spec={"minMember": 2})
+    workers = [pod(f"worker-{number}", train, 8, start, None) for number in range(pods)]
+    for worker in workers:
+        worker["metadata"]["annotations"] = IN_GANG
+    return [train, its_workload(train, sets, outcome=""), group, *workers], [train, its_workload(train, sets)]
+
+
+@pytest.mark.parametrize("policy", ["kube", "volcano"])
+@pytest.mark.parametrize("pods", [1, 2, 3], ids=["too few", "all", "with a replacement"])
+def test_a_gang_that_was_cleaned_up_stays_a_gang_and_ends_with_its_workload(pods, policy):
+    first, second = exports_of_a_cleaned_up_gang(pods=pods)
+    on_one_node = job("earlier", 8, -600, 500)
+    run = joined([*first, *on_one_node], [*second, *on_one_node], policy=policy)
+    starts = sorted(each["bound"] for each in run.pods if each["gpus"])
+    assert starts == pytest.approx([0, 1100, 1100], abs=15)
+    assert sorted(run_times_on_gpus(run).values()) == [1100, HOUR, HOUR]
+    assert not any(each["estimated"] for each in run.jobs)
+
+
+def test_a_cleaned_up_gang_runs_although_it_was_last_listed_as_pending():
+    first, second = exports_of_a_cleaned_up_gang()
+    for worker in first[-2:]:
+        del worker["spec"]["nodeName"]
+        worker["spec"]["schedulingGates"] = [{"name": "example.com/data"}]
+        worker["status"] = {"phase": "Pending"}
+    assert list(run_times_on_gpus(joined(first, second)).values()) == [HOUR, HOUR]
+
+
+def test_a_cleaned_up_gang_is_not_charged_for_its_wait_after_admission():
+    run = joined(*exports_of_a_cleaned_up_gang(start=300))
+    assert list(run_times_on_gpus(run).values()) == [HOUR - 300, HOUR - 300]
+
+
+@pytest.mark.parametrize("lists_job_set", [True, False])
+def test_each_cleaned_up_gang_of_a_job_set_gets_its_pods(lists_job_set):
+    parent, sets, children = job_set("set", TRAINER | {"replicas": 2}), [pod_set(4, 4, "trainer")], []
+    labels = labels_of(parent, "trainer")
+    for name in ("a", "b"):
+        child, first = job(name, 4, end=None, owner=parent, labels=labels)
+        child["spec"] |= {"parallelism": 2, "completions": 2}
+        pods = [first, pod(f"{name}-y", child, 4, 0, None, labels)]
+        for each in pods:
+            each["metadata"]["annotations"] = {"scheduling.k8s.io/group-name": name}
+        children += [child, listed(VOLCANO, "PodGroup", name, 0, child, spec={"minMember": 2}), *pods]
+    top = [parent] if lists_job_set else []
+    run = joined([*top, its_workload(parent, sets, outcome=""), *children], [*top, its_workload(parent, sets)])
+    assert list(run_times_on_gpus(run).values()) == [HOUR] * 4
+    assert sorted(each["group"].rpartition("/")[2] for each in run.pods if each["gpus"]) == ["a", "a", "b", "b"]
+
+
+@pytest.mark.parametrize("annotations", [{}, IN_GANG], ids=["lone pods", "gang"])
+def test_a_ray_job_that_has_shut_its_cluster_down_ends_with_its_workload(annotations):
     workers = {"groupName": "workers", "replicas": 2, "template": template(8)}
     spec = {"headGroupSpec": {"template": template(0)}, "workerGroupSpecs": [workers]}
     ray = listed("ray.io/v1", "RayJob", "ray", spec={"rayClusterSpec": spec, "submissionMode": "HTTPMode"})
     cluster = listed("ray.io/v1", "RayCluster", "ray-cluster", 0, ray, spec=spec)
     sets = [pod_set(1, 0, "head"), pod_set(2, 8, "workers")]
     pods = [pod("head", cluster, 0, 0, None), *(pod(f"worker-{number}", cluster, 8, 0, None) for number in range(2))]
+    for each in pods:
+        each["metadata"]["annotations"] = annotations
     run = joined([ray, its_workload(ray, sets, outcome=""), cluster, *pods], [ray, its_workload(ray, sets)])
     assert list(run_times_on_gpus(run).values()) == [HOUR, HOUR]
 
