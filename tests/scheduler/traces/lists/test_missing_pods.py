@@ -369,6 +369,18 @@ def test_a_cleaned_up_gang_is_not_charged_for_its_wait_after_admission():
     assert list(run_times_on_gpus(run).values()) == [HOUR - 300, HOUR - 300]
 
 
+def test_cleaned_up_workers_still_count_for_the_minimum_of_their_task():
+    first, second = running_mpi_job(workers=2), mpi_job()
+    for each in (*first, *second):
+        if each["kind"] == "Pod":
+            task = each["metadata"]["name"].partition("-")[0]
+            each["metadata"]["annotations"] = IN_GANG | {"volcano.sh/task-spec": task}
+    minimums = {"minMember": 3, "minTaskMember": {"launcher": 1, "worker": 2}}
+    group = listed(VOLCANO, "PodGroup", "gang", 0, first[0], spec=minimums)
+    run = joined([*first, group], second, policy="volcano")
+    assert list(run_times_on_gpus(run).values()) == [HOUR, HOUR]
+
+
 @pytest.mark.parametrize("lists_job_set", [True, False])
 def test_each_cleaned_up_gang_of_a_job_set_gets_its_pods(lists_job_set):
     parent, sets, children = job_set("set", TRAINER | {"replicas": 2}), [pod_set(4, 4, "trainer")], []
