@@ -41,6 +41,12 @@ def after_each(monkeypatch):
     assert [each for each in answers if each[1] is not True] == []
 
 
+def play_with_a_search_for_victims(seed):
+    """Play a story, and then add a small gang. Both trees may exceed their queue's share, and so search for nothing."""
+    small = gang("small", "b", 2, 2, gpu=4)
+    racks.play(racks.start(seed), [*racks.draw(seed), [], [], small])
+
+
 def are_the_fresh_costs(costs, maker, domains, pods, names, room):
     rooms = {domain: next(maker._for_pods(pods, domain, room), None) for domain in domains}
     return costs == {domain: maker.harm.cost(room.victims, found.victims) for domain, found in rooms.items() if found}
@@ -57,7 +63,7 @@ def test_the_cost_of_room_in_each_domain(seed, after_each):
 
     after_each(RoomMaker, "_costs_in", are_the_fresh_costs)
     after_each(RoomMaker, "proposals", with_few_broken_jobs)
-    racks.play(racks.start(seed), racks.draw(seed))
+    play_with_a_search_for_victims(seed)
 
 
 def effect(victims):
@@ -88,7 +94,7 @@ def test_the_pods_that_only_go_together(seed, after_each):
     after_each(Candidates, "_consider", weighs_as_each_pod_alone)
     after_each(Candidates, "add_all", adds_as_one_by_one)
     after_each(Harm, "__init__", has_the_harm_of_each_pod)
-    racks.play(racks.start(seed), racks.draw(seed))
+    play_with_a_search_for_victims(seed)
 
 
 def reserved_beside(job, accounts, nominator):
