@@ -63,6 +63,11 @@ def json_texts(text: TraceText) -> Iterator[Line]:
     return _whole_objects(chain([text.first], text.rest()))
 
 
+def is_json_objects(text: TraceText) -> bool:
+    """Return whether the trace is sure to be a series of JSON objects, of which no two begin on the same line."""
+    return text.beginning.startswith("{") and _BEGINS_FLOW.match(text.beginning) is None
+
+
 def _is_yaml(text: TraceText) -> bool:
     """Return whether the trace is YAML. In flow style it begins like JSON, but its first key has no quotes."""
     if text.beginning.startswith("["):
