@@ -1,8 +1,10 @@
 """``Engine.explain``: a pod's state in the queue, and the verdicts of a Volcano session."""
 
 import pytest
+from attrs import evolve
 
 from gangsched.why.waiting import Waiting
+from tests.scheduler.built_gangs import engine_with, pods
 from tests.scheduler.engine.volcano import racks
 from tests.scheduler.why.manifests import GPU, conf, loaded, node, pod, queue
 from tests.scheduler.why.readings import composite, gang, members, volcano_group, volcano_pods
@@ -116,3 +118,19 @@ def test_a_member_of_a_tree_waits_as_its_root():
 def test_a_full_node_outside_the_hypernode_keeps_its_own_reason():
     engine = racks.after([*racks.racks(a=1, b=1), racks.vcjob(1, racks.RACK), racks.vcjob(1, name="k")])
     assert sorted(verdicts(engine.explain("j-w-0")).values()) == ["Insufficient cpu", "fits"]
+
+
+@pytest.mark.parametrize(
+    "waiting",
+    [
+        Waiting("parked", gated_by="Mine"),
+        Waiting("active", attempts=1),
+        Waiting("active", message="no node fits"),
+        Waiting("Inqueue"),
+    ],
+    ids=["gated", "tried", "with a message", "under Volcano"],
+)
+def test_the_text_names_a_rejection_that_may_still_hold(waiting):
+    explanation = engine_with(*pods("g", 0)).explain("g-0")
+    rejected = evolve(explanation, waiting=evolve(waiting, rejected_by=("Mine",)))
+    assert "rejected by Mine" in str(rejected)
