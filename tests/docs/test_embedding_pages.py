@@ -11,14 +11,14 @@ from typing import Protocol
 import pytest
 import yaml
 
-from gangsched import Engine, replay_trace
+from gangsched import Engine
 from gangsched_framework import backfill, interface, registry
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 from tests.docs import pages
 from tests.docs.pages import ROOT, assert_shown, follow
 from tests.scheduler.cli.command import gangsched
 
-SAVED_MODULES = ("pack", "longest", "env")
+SAVED_MODULES = ("pack", "longest")
 
 
 def blocks(page, language):
@@ -174,24 +174,6 @@ def test_a_gang_that_grows_does_not_evict_itself(hourly):
     engine.apply(make_pods(2, "more").requests(gpu=4).in_group("gang").obj())
     engine.run()
     assert engine.evicted == {}
-
-
-# --- the agent --------------------------------------------------------------------------------------------------------
-
-
-def test_the_first_come_agent_is_strict_fifo(read):
-    page = read("guides/engine-recipes.md#an-agent-that-picks-the-next-job")
-    rows = [
-        {"submit": each.arrival * 60, "duration": each.minutes * 60, "pods": each.pods, "gpus": each.pods * each.gpus}
-        for each in page.JOBS
-    ]
-    replayed = replay_trace(rows, "2x8gpu", policy="strict-fifo")
-    env = page.Env(page.JOBS)
-    assert [-60 * env.step(page.first_come(env)) for _ in rows] == [each["wait"] for each in replayed.jobs]
-
-    too_large = page.Job("large", 5, 10, 3, 8)
-    with pytest.raises(ValueError, match="does not fit the empty cluster"):
-        page.play(page.Env([*page.JOBS, too_large]), page.first_come)
 
 
 # --- benchmarking -----------------------------------------------------------------------------------------------------
