@@ -1,24 +1,51 @@
-"""The replay guide's recipes for saving a trace and for shrinking it, and its two forms of a deletion."""
+"""The manual's examples and advice on writing an event trace."""
 
 import json
 import re
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import GangschedError, replay_trace
 from gangsched_framework.testing import make_pod, make_pod_group
-from tests.docs.pages import blocks, text_of
+from tests.docs.pages import assert_shown, blocks, follow, text_of
+from tests.scheduler.replay.traces import HEADER, add, delete, group, node, pod, update
 
 
-def test_the_recipes_write_traces_that_replay_without_a_warning(tmp_path, monkeypatch):
+def test_the_recipe_writes_a_trace_that_replays_without_a_warning(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    for section in ("generate-a-trace-and-save-it", "keep-only-some-jobs"):
-        (program,) = blocks(f"docs/guides/replay.md#{section}", "python")
-        exec(program, {})
+    (program,) = blocks("docs/guides/replay.md#generate-a-trace-and-save-it", "python")
+    exec(program, {})
     notes = []
-    whole, small = (replay_trace(name, on_note=notes.append) for name in ("generated.jsonl", "small.jsonl"))
-    assert (whole.summary["pods"]["finished"], notes) == (20, [])
-    assert sorted(small.bindings) == [f"default/job-{job}-{pod}" for job in (3, 4) for pod in (0, 1)]
+    assert replay_trace("generated.jsonl", on_note=notes.append).summary["pods"]["finished"] == 20
+    assert notes == []
+
+
+def test_the_references_trace_prints_what_is_shown(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    ((command, shown, result),) = follow("docs/reference/traces.md#the-event-trace")
+    assert result.exit_code == 0
+    assert result.stderr == ""
+    assert_shown(command, shown, result)
+
+
+@pytest.mark.parametrize("event", [update(1, pod("b")), update(1, group("b", 1)), delete(1, "Pod", "b")])
+def test_the_later_events_of_a_dropped_job_need_lenient(event):
+    events = [HEADER, add(0, [node("n"), pod("a")]), event]
+    with pytest.raises(GangschedError):
+        replay_trace(events, quiet=True)
+    assert list(replay_trace(events, lenient=True, quiet=True).bindings) == ["default/a"]
+
+
+def test_leaving_out_heartbeats_changes_no_pod():
+    def ready(second):
+        manifest = node("n")
+        heartbeat = f"2026-01-01T00:00:{second:02}Z"
+        manifest["status"]["conditions"] = [{"type": "Ready", "status": "True", "lastHeartbeatTime": heartbeat}]
+        return manifest
+
+    events = [HEADER, add(0, [ready(0), pod("a", "4", duration="1m")]), add(1, [group("b", 1), pod("b-0", "4", "b")])]
+    heartbeats = [update(second, ready(second)) for second in range(5, 60, 5)]
+    assert list(replay_trace(events).pods) == list(replay_trace(events + heartbeats).pods)
 
 
 @pytest.mark.parametrize("form, is_freed", [(0, True), (1, False)], ids=["text", "object"])
