@@ -102,6 +102,18 @@ def test_the_only_advice_for_a_cordoned_node_is_to_leave_it_out():
     assert not warnings_of(*FULL)
 
 
+@pytest.mark.parametrize(("returning", "named", "advises"), [("xy", "x (1 more)", False), ("x", "y", True)])
+def test_a_replay_advises_leaving_out_only_the_nodes_that_stay_cordoned(returning, named, advises):
+    nodes = {name: make_node(name).capacity(gpu=1, pods=110).obj() for name in "xy"}
+    cordoned = [evolve(each, unschedulable=True) for each in nodes.values()]
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": [*FULL, *cordoned]}]
+    events += [{"t": 60, "update": nodes[name]} for name in returning]
+    warnings = replay_trace(events, policy="proportion", quiet=True).summary["warnings"]
+    (text,) = [each for each in warnings if f"node {named} is cordoned" in each]
+    assert text.endswith("leave such nodes out") == advises
+    assert text.startswith("for a part of the replay") != advises
+
+
 def test_nothing_is_named_if_no_share_is_distorted():
     assert not warnings_of(*FULL, SPARE.obj(), FOREIGN.requests(cpu=1).obj())
     assert not warnings_of(*FULL[:3], *gang("a", "a", 16, 1), evolve(SPARE.obj(), unschedulable=True))
