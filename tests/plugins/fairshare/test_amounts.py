@@ -56,7 +56,7 @@ ROWS = [
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
-def test_r29_the_matrix_of_comparisons(row: Matrix) -> None:
+def test_the_matrix_of_comparisons(row: Matrix) -> None:
     assert (less_equal(row.left, row.right, "zero"), less_equal(row.left, row.right, "infinity")) == row.want
 
 
@@ -88,7 +88,7 @@ def test_without_a_map_of_scalars_only_cpu_and_memory_are_compared() -> None:
     assert exceeding_requested(amounts(gpu=1), amounts(), amounts(gpu=0)) == ()
 
 
-def test_p21r_with_a_tolerance_less_than_epsilon_does_not_exceed() -> None:
+def test_with_a_tolerance_less_than_epsilon_does_not_exceed() -> None:
     assert exceeding_requested(amounts(1000), amounts(999.9999999999999), amounts(1000), tolerance=0.1) == ()
     assert exceeding_requested(amounts(1000.2), amounts(1000), amounts(1000), tolerance=0.1) == ("cpu",)
 
@@ -140,7 +140,7 @@ def test_a_limit_without_a_scalar_limits_it_to_0_when_missing_is_zero() -> None:
     assert amounts("2c", gpu=8).capped_by(amounts("1c", 0, other=1), "zero") == amounts("1c", gpu=0)
 
 
-def test_r18_the_minimum_of_hugepages() -> None:
+def test_the_minimum_of_hugepages() -> None:
     huge = Amounts(2000, 4047845376, {"hugepages-2Mi": 0, "hugepages-1Gi": 0})
     assert huge.capped_by(Amounts(3000, 1000), "zero") == Amounts(2000, 1000, {"hugepages-2Mi": 0, "hugepages-1Gi": 0})
 
@@ -165,7 +165,7 @@ def test_counts_of_a_quota_are_ignored() -> None:
     assert Amounts.of(node) == NO_AMOUNTS
 
 
-def test_r4_resources_in_stored_units() -> None:
+def test_resources_in_stored_units() -> None:
     written = {
         "cpu": "4m",
         "memory": "2000",
@@ -180,7 +180,7 @@ def test_r4_resources_in_stored_units() -> None:
     )
 
 
-def test_r27_greater_in_part_and_greater_where_it_matters() -> None:
+def test_greater_in_part_and_greater_where_it_matters() -> None:
     cases = [
         (amounts(gpu=2), amounts(), amounts(gpu=1), False),
         (amounts(gpu=2), amounts(gpu=0), amounts(gpu=1), True),
@@ -192,21 +192,21 @@ def test_r27_greater_in_part_and_greater_where_it_matters() -> None:
         assert got == want
 
 
-def test_r26_one_requested_resource_at_most_is_enough_unless_both_sides_are_nothing() -> None:
+def test_one_requested_resource_at_most_is_enough_unless_both_sides_are_nothing() -> None:
     assert less_equal_partly_requested(amounts("2c", "4Gi"), amounts("2c", "3Gi"), amounts("1c", "1Gi"))
     assert not less_equal_partly_requested(amounts("3c", "4Gi"), amounts("2c", "3Gi"), amounts("1c", "1Gi"))
     assert not less_equal_partly_requested(amounts("3c"), amounts("2c"), amounts("1c", "1Gi"))
     assert less_equal_partly_requested(amounts("3c"), amounts("2c", "1Gi"), amounts("1c", "1Gi"))
 
 
-def test_r19_the_maximum_drops_negative_scalars_and_has_a_map_when_one_side_has() -> None:
+def test_the_maximum_drops_negative_scalars_and_has_a_map_when_one_side_has() -> None:
     assert amounts("1c", gpu=-1).raised_to(amounts("2c")) == amounts("2c")
     assert amounts("1c", pods=-1).raised_to(amounts("2c")) == amounts("2c")
     assert amounts("1c", gpu=0).raised_to(amounts(memory=5)).others == {"gpu": 0}
     assert amounts("1c").raised_to(amounts("2c")).scalars is None
 
 
-def test_p3r_a_capability_of_zero_cpu_is_unlimited() -> None:
+def test_a_capability_of_zero_cpu_is_unlimited() -> None:
     assert capability_of(amounts(0, 0, gpu=4)) == Amounts(UNLIMITED, UNLIMITED, {"gpu": 4000})
     assert capability_of(amounts("2c", "1Gi")) == amounts("2c", "1Gi")
 
