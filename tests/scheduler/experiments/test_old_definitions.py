@@ -36,7 +36,9 @@ def named(warnings):
     ],
 )
 def test_the_folders_of_each_release(folder, figures):
-    assert named(read_run(RELEASED / folder).warnings) == (figures and (folder[:5], figures))
+    assert named(read_run(RELEASED / folder).warnings) == (
+        figures and (folder.partition("/")[0].removesuffix("-early"), figures)
+    )
 
 
 def pod(name, duration=None, **requests):
@@ -125,6 +127,8 @@ def test_a_pool_of_1_3_gets_the_warning_only_if_it_may_have_cost_more_than_its_p
     assert named(read_run(folder).warnings) is None
     edit(folder / "run.json", lambda run: run.update(gangsched="1.3.0"))
     assert named(read_run(folder).warnings) == (figures and ("1.3.0", figures))
+    edit(folder / "run.json", lambda run: run.update(gangsched="1.10.0"))  # as text, it would come before 1.3.0
+    assert named(read_run(folder).warnings) is None
 
 
 TWO_JOBS = [{"submit": 0, "duration": seconds, "gpus": 8} for seconds in (900, 60)]
