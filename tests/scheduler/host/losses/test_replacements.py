@@ -113,3 +113,16 @@ def test_the_view_of_a_broken_gang_is_running_without_its_minimum():
     assert job.state == "running"
     assert not job.groups[0].has_minimum
     assert engine.recent_failures() == []
+
+
+def test_a_gang_is_evicted_although_a_replacement_came_while_a_victim_was_terminating():
+    engine = engine_with(*gang("a", 2))
+    engine.host.evict = lambda *arguments: None  # the program deletes the victims later
+    engine.evict("a-0")
+    submit(engine, *pods("a", 2))
+    engine.evict("a-1")
+    engine.evict("a-2")
+    for name in ("a-0", "a-1", "a-2"):
+        engine.delete(name)
+    engine.run()
+    assert engine.why("a").state == "evicted"
