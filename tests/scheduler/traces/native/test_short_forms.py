@@ -77,8 +77,10 @@ PATCHES = {
 
 @pytest.mark.parametrize("earlier, patch, field", PATCHES.values(), ids=PATCHES)
 def test_a_patch_of_a_complete_object_is_refused(tmp_path, earlier, patch, field):
-    with pytest.raises(GangschedError, match=rf"t\.jsonl:{len(earlier) + 2}.*{field}"):
+    with pytest.raises(GangschedError, match=rf"t\.jsonl:{len(earlier) + 2}.*{field}.*repeat all its fields"):
         replayed(tmp_path, [*earlier, update(10, patch)], nodes=NODES)
+    in_full = earlier[-1].get("add") or earlier[-1]["update"]
+    assert replayed(tmp_path, [*earlier, update(10, in_full)], nodes=NODES).figures.records.end == 10 * 10**9
 
 
 FAULTS = {
