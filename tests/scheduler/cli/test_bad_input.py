@@ -102,8 +102,21 @@ def refused(result: Result) -> str:
     return result.stderr.removesuffix("\n")
 
 
+SHORT_FORMS = ("a device without a limit", "a parent without workloadRef", "a composite group without workloadRef")
+
+
+@pytest.mark.parametrize("name", SHORT_FORMS)
+def test_a_short_form_is_played_in_a_trace_and_refused_as_a_manifest(name: str, tmp_path: Path) -> None:
+    (manifest,) = [document(case) for case in OBJECTS if case.name == name]
+    added = {"t": 0, "add": manifest}
+    (tmp_path / "t.jsonl").write_text(f"{json.dumps(HEADER)}\n{json.dumps(added)}\n")
+    (tmp_path / "m.json").write_text(json.dumps(manifest))
+    assert gangsched("replay", str(tmp_path / "t.jsonl")).exit_code == 0
+    assert refused(gangsched("run", "-f", str(tmp_path / "m.json")))
+
+
 @pytest.mark.quick(every=8)
-@pytest.mark.parametrize("case", OBJECTS, ids=attrgetter("name"))
+@pytest.mark.parametrize("case", [case for case in OBJECTS if case.name not in SHORT_FORMS], ids=attrgetter("name"))
 def test_a_bad_object_is_refused_in_a_trace_too(case: Case, tmp_path: Path) -> None:
     label, rest = case.want.split(": ", 1)[1].split(": ", 1)
     added = {"t": 0, "add": document(case)}
