@@ -114,6 +114,32 @@ def test_a_replay_advises_leaving_out_only_the_nodes_that_stay_cordoned(returnin
     assert text.startswith("for a part of the replay") != advises
 
 
+@pytest.mark.parametrize(("cpus", "warns"), [(32, True), (1, False)])
+def test_a_replay_names_a_large_pod_of_another_scheduler_that_comes_and_goes(cpus, warns):
+    events = [
+        {"gangsched_trace": 1},
+        {"t": 0, "add": [*FULL, to_manifest(OF_MEMORY)]},
+        {"t": 10, "add": foreign(cpu=cpus)},
+        {"t": 20, "update": to_manifest(OF_MEMORY)},
+        {"t": 30, "delete": {"kind": "Pod", "name": "foreign"}},
+    ]
+    replay = replay_trace(events, plugins=["Proportion"], quiet=True)  # a policy would take over the pod
+    assert any(LARGE_PODS in text for text in replay.summary.get("warnings", ())) == warns
+
+
+def test_a_node_that_stays_unusable_is_named_before_one_that_has_recovered():
+    events = [
+        {"gangsched_trace": 1},
+        {"t": 0, "add": [*FULL, OF_MEMORY]},
+        {"t": 10, "add": foreign(cpu=32)},
+        {"t": 20, "delete": {"kind": "Pod", "name": "foreign"}},
+        {"t": 30, "add": make_node("late").unschedulable().obj()},
+        {"t": 40, "add": node("room-for-all", 64)},
+    ]
+    replay = replay_trace(events, plugins=["Proportion"], quiet=True)
+    assert any(text.startswith("node late is cordoned") for text in replay.summary.get("warnings", ()))
+
+
 def test_nothing_is_named_if_no_share_is_distorted():
     assert not warnings_of(*FULL, SPARE.obj(), FOREIGN.requests(cpu=1).obj())
     assert not warnings_of(*FULL[:3], *gang("a", "a", 16, 1), evolve(SPARE.obj(), unschedulable=True))
