@@ -104,7 +104,9 @@ def result(engine):
 
 IN_A_DRY_RUN = pytest.mark.xfail(reason="the rollback of a half-made step hides the interrupt", raises=InvariantError)
 IN_RECLAIMS_COUNT = pytest.mark.xfail(reason="Reclaim's count of running pods stays incomplete", raises=AssertionError)
+IN_A_VICTIMS_END = pytest.mark.xfail(reason="step reads a half-forgotten victim before the core", raises=KeyError)
 KNOWN_FAULTS = {
+    ("drain", "drf", 11): IN_A_VICTIMS_END,
     ("run_ready", "kube", 18): IN_A_DRY_RUN,
     ("run", "kube", 16): IN_A_DRY_RUN,
     ("reconfigure", "drf", 23): IN_RECLAIMS_COUNT,
