@@ -12,14 +12,13 @@ ADDRESS = "tcp://scripted"
 
 
 class Future:
-    def __init__(self, function, arguments):
-        self.function, self.arguments = function, arguments
+    def __init__(self, function, arguments, workers):
+        self.function, self.arguments, self.workers = function, arguments, workers
         self.status, self.is_released, self.outcome = "pending", False, None
 
     def run(self):
         if self.status == "pending":
-            arguments = [each.run() if isinstance(each, Future) else each for each in self.arguments]
-            self.status, self.outcome = "finished", self.function(*arguments)
+            self.status, self.outcome = "finished", self.function(*map(_with_results, self.arguments))
         return self.outcome
 
     def fail(self, problem, status="error"):
@@ -27,6 +26,12 @@ class Future:
 
     def release(self):
         self.is_released = True
+
+
+def _with_results(argument):
+    if isinstance(argument, list):
+        return list(map(_with_results, argument))
+    return argument.run() if isinstance(argument, Future) else argument
 
 
 class Client:
@@ -39,6 +44,7 @@ class Client:
         polls = polls or [Client.run_all]
         self._polls = chain(polls, repeat(polls[-1], 1000))
         self.tasks, self.uploads, self.status, self.seconds = [], [], "new", 0
+        self.threads, self.answers = 1, {}
         monkeypatch.setitem(sys.modules, "distributed", SimpleNamespace(Client=self._connect))
         monkeypatch.setattr(workers, "time", SimpleNamespace(monotonic=lambda: self.seconds, sleep=self._sleep))
 
@@ -55,16 +61,21 @@ class Client:
             task.run()
         return 1
 
-    def submit(self, function, *arguments, pure=True):
+    def submit(self, function, *arguments, pure=True, workers=None):
         """Dask would answer a pure call from an earlier equal one, which is right for an upload alone."""
         is_upload = function is bytes
         assert pure == is_upload
-        (self.uploads if is_upload else self.tasks).append(future := Future(function, arguments))
+        (self.uploads if is_upload else self.tasks).append(future := Future(function, arguments, workers))
         return future
 
     def nthreads(self, callback_timeout):
         poll = next(self._polls)
-        return dict.fromkeys(range(poll(self) if callable(poll) else poll), 1)
+        return dict.fromkeys(range(poll(self) if callable(poll) else poll), self.threads)
+
+    def run(self, _function, *_arguments, on_error, callback_timeout):
+        """``answers`` has None for each worker that can load a task, and an error for the others."""
+        assert on_error == "return"
+        return self.answers
 
     def sync(self, _wait, future, callback_timeout):
         assert future.status != "pending"
