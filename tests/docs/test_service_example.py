@@ -1,0 +1,110 @@
+"""examples/service.py, the recipe for a host of one's own, keeps its gangs whole."""
+
+import runpy
+import sqlite3
+from types import SimpleNamespace
+
+import pytest
+
+from tests.docs.pages import ROOT
+
+
+@pytest.fixture(scope="module")
+def example():
+    return SimpleNamespace(**runpy.run_path(str(ROOT / "examples" / "service.py")))
+
+
+@pytest.fixture
+def start(example):
+    db = sqlite3.connect(":memory:")
+    db.executescript(example.TABLES)
+
+    def start_service(machines=2, policy="drf", **refusals):
+        rows = [(f"m{number + 1}",) for number in range(machines)]
+        db.executemany("insert into machines (name, gpus) values (?, 8)", rows)
+        return example.Service(db, policy, example.Agents(refusals))
+
+    yield start_service
+    db.close()
+
+
+def submit(service, job, size, priority=0, seconds=100):
+    service.submit(job, size=size, gpus=8, priority=priority, seconds=seconds)
+
+
+def story(service, capsys):
+    while service.run_once():
+        service.core._check()
+    assert not service.core.world.pods
+    return [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
+
+
+def test_the_example_as_printed(example, capsys):
+    example.main()
+    assert capsys.readouterr().out == OUTPUT
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo", "drf"])
+def test_after_a_restart_the_gang_that_is_bound_in_part_goes_first(example, start, capsys, policy):
+    service = start(policy=policy)
+    submit(service, "train", 2)
+    while not service.is_bound_in_part("train"):
+        service.run_once()
+    submit(service, "newer", 1)
+    service.db.execute("update jobs set submitted = -1 where name = 'newer'")  # so that each policy prefers it
+    restarted = example.Service(service.db, policy, service.agents)
+    assert story(restarted, capsys)[:2] == ["2 s train runs", "102 s train ends"]
+
+
+def test_a_machine_that_keeps_refusing_is_cordoned(start, capsys):
+    service = start(machines=3, m2=10**6)
+    submit(service, "train", 2)
+    assert story(service, capsys)[-2:] == ["12 s train runs", "112 s train ends"]
+    assert service.names("select name from machines where cordoned") == ["m2"]
+
+
+def test_a_late_answer_does_not_count_for_a_job_that_was_submitted_again(start, capsys):
+    service = start(machines=1, m1=1)
+    submit(service, "train", 1)
+    service.carry_out(service.core.step())
+    service.remove("train")
+    submit(service, "train", 1)
+    assert story(service, capsys) == ["1 s m1 refuses to start a task", "1 s train runs", "101 s train ends"]
+
+
+def test_a_victim_whose_start_is_open_never_runs(start, capsys):
+    service = start(machines=1)
+    submit(service, "train", 1)
+    service.carry_out(service.core.step())
+    submit(service, "urgent", 1, priority=10)
+    assert story(service, capsys) == ["1 s urgent runs", "101 s urgent ends", "102 s train runs", "202 s train ends"]
+
+
+def test_a_preemptor_waits_for_its_victim_instead_of_choosing_another(example, start, capsys):
+    service = start()
+    submit(service, "one", 1)
+    submit(service, "two", 1)
+    service.agents.send(5, lambda service: submit(service, "urgent", 1, priority=10, seconds=5))
+    service.agents.send(7, lambda service: service.core.activate([service.core.pod("default/urgent-0")]))
+    while service.agents.now < 7 * example.SECOND:
+        service.run_once()
+    assert service.core.pod("default/urgent-0").status.nominated_node_name
+    assert sum("is evicted" in line for line in story(service, capsys)) == 1
+
+
+OUTPUT = """\
+   1 s  the service restarts, with one task of train started
+   1 s  m2 refuses to start a task
+   2 s  m2 refuses to start a task
+   3 s  m2 refuses to start a task
+   4 s  m2 refuses to start a task
+   7 s  train runs
+  30 s  train-0 is evicted
+  30 s  train-1 is evicted
+  41 s  urgent runs
+  61 s  urgent ends
+  62 s  tune runs
+ 112 s  tune ends
+ 113 s  train runs
+ 213 s  train ends
+"""
