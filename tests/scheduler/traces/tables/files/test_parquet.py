@@ -118,3 +118,32 @@ def test_a_repeated_column_matters_only_if_it_is_read():
     write("gpus", arrow.table(JOBS).append_column("gpus", [[1, 2]]))
     with pytest.raises(GangschedError, match="gpus"):
         jobs("gpus")
+
+
+def unnamed_jobs(index):
+    return pd.DataFrame({"submit": 0, "duration": 1, "gpus": 1}, index=index)
+
+
+def test_an_index_that_is_only_in_the_metadata_names_the_jobs_of_each_batch_and_part(monkeypatch):
+    monkeypatch.setattr("gangsched.traces.tables.files.parquet._ROWS_AT_ONCE", 2)
+    Path("jobs").mkdir()
+    unnamed_jobs(pd.RangeIndex(1001, 1007, 2, name="job_id")).to_parquet("jobs/part-0.parquet")
+    unnamed_jobs(pd.Index([7, 9, 8], name="job_id")).to_parquet("jobs/part-1.parquet")
+    assert jobs("jobs", "name") == [("1001",), ("1003",), ("1005",), ("7",), ("9",), ("8",)]
+
+
+def test_an_index_of_submit_times_is_read():
+    unnamed_jobs(pd.RangeIndex(0, 20, 10, name="submit")).drop(columns="submit").to_parquet("jobs.parquet")
+    assert jobs("jobs.parquet", "created") == [(0,), (10,)]
+
+
+def test_an_index_without_a_name_or_of_other_rows_is_not_read():
+    unnamed_jobs(pd.RangeIndex(5, 6)).to_parquet("plain.parquet")
+    whole = arrow.Table.from_pandas(unnamed_jobs(pd.RangeIndex(5, 7, name="job_id")))
+    parquet.write_table(whole.slice(1), "cut.parquet")
+    assert jobs("plain.parquet", "name") == jobs("cut.parquet", "name") == [("job-000001",)]
+
+
+def test_a_32_bit_column_keeps_its_cpus():
+    write("jobs.parquet", {"submit": [0], "duration": [1], "cpu": arrow.array([0.8], arrow.float32())})
+    assert jobs("jobs.parquet", "cpus") == [(0.8,)]
