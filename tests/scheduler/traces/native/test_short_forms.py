@@ -65,22 +65,19 @@ def test_a_lenient_replay_plays_a_short_line(tmp_path):
     assert list(replayed(tmp_path, [add(0, short_pod("a"))], nodes=NODES, lenient=True).bindings) == ["default/a"]
 
 
-PATCHES = {
-    "of a pod": ([add(0, pod("a"))], short_pod("a"), "image"),
-    "in a List": ([add(0, pod("a"))], as_list(short_pod("a")), "image"),
-    "of a tree": ([add(0, composite("a", 2))], short_group(composite("a", 1)), "workloadRef"),
-    "of a saved pod": ([add(0, to_manifest(make_pod("a").obj()))], short_pod("a"), "image"),
-    "of a completed pod": ([add(0, short_pod("a")), update(1, short_pod("a", image="x"))], short_pod("a"), "image"),
-    "of a reused name": ([add(0, short_pod("a")), delete(1, "Pod", "a"), add(2, pod("a"))], short_pod("a"), "image"),
+UPDATES = {
+    "of a pod": (pod("a"), short_pod("a")),
+    "in a List": (pod("a"), as_list(short_pod("a"))),
+    "of a tree": (composite("a", 2), short_group(composite("a", 1))),
+    "of a saved pod": (to_manifest(make_pod("a").obj()), short_pod("a")),
 }
 
 
-@pytest.mark.parametrize("earlier, patch, field", PATCHES.values(), ids=PATCHES)
-def test_a_patch_of_a_complete_object_is_refused(tmp_path, earlier, patch, field):
-    with pytest.raises(GangschedError, match=rf"t\.jsonl:{len(earlier) + 2}.*{field}.*repeat all its fields"):
-        replayed(tmp_path, [*earlier, update(10, patch)], nodes=NODES)
-    in_full = earlier[-1].get("add") or earlier[-1]["update"]
-    assert replayed(tmp_path, [*earlier, update(10, in_full)], nodes=NODES).figures.records.end == 10 * 10**9
+@pytest.mark.parametrize("complete, short", UPDATES.values(), ids=UPDATES)
+def test_a_complete_object_takes_a_short_update(tmp_path, complete, short):
+    replay = replayed(tmp_path, [add(0, complete), update(10, short)], nodes=NODES)
+    assert replay.figures.records.end == 10 * 10**9
+    assert not any("update" in text for text in replay.warnings)
 
 
 FAULTS = {
