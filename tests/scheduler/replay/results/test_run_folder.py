@@ -2,6 +2,7 @@
 
 import csv
 import errno
+import io
 import itertools
 import json
 import os
@@ -15,6 +16,7 @@ import pytest
 
 from gangsched import GangschedError, replay_trace
 from gangsched.replay.results import folder
+from tests.scheduler.cli.command import gangsched
 
 
 def run(out, name="old", **options):
@@ -217,3 +219,38 @@ def test_a_folder_whose_replacement_is_interrupted_does_not_look_finished(tmp_pa
         run(tmp_path, "newer", policy="fifo")
     assert not {"run.json", "summary.json"} & set(os.listdir())
     assert len(list(tmp_path.glob(".gangsched-*/run/run.json"))) == 1
+
+
+HARMLESS = ["-9", "-0.5", "-1e-05", "a\xa0b", "a\u3000b", "a\u200cb", "a\u200db"]
+FORMULAS = ["-2+3", "-1e3*A1", "-inf", "-\u0663", "+1", "=1", "\xa0=1"]
+
+
+@pytest.mark.parametrize(
+    "text, cell",
+    [
+        *((text, text) for text in HARMLESS),
+        *((text, f"'{text}") for text in FORMULAS),
+        ("-1\n", "'-1\\n"),
+        ("a\xa0\x1b\u202e\u2028", "a\xa0\\x1b\\u202e\\u2028"),
+    ],
+)
+def test_only_formulas_and_control_characters_are_escaped(text, cell):
+    stream = io.StringIO()
+    folder.write_csv(stream, ["name"], [{"name": text}])
+    assert stream.getvalue() == f"name\n{cell}\n"
+
+
+def test_a_disk_that_fills_up_during_the_replay_is_reported_with_the_folder(tmp_path, monkeypatch):
+    class Full(io.StringIO):
+        def write(self, text):
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(folder.tempfile, "TemporaryFile", lambda *_, **__: Full())
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(OSError, match="No space left") as raised:
+        run("monday")
+    assert raised.value.filename == "monday"
+    monkeypatch.setattr(sys.modules["gangsched.cli.main"], "_give_up_stdout", lambda: None)  # it needs a real stdout
+    Path("jobs.csv").write_text("submit,duration,gpus\n0,1,1\n")
+    answer = gangsched("replay", "jobs.csv", "--nodes", "1x8gpu", "--out", "monday")
+    assert (answer.exit_code, answer.stderr.splitlines()[-1]) == (2, "gangsched: monday: No space left on device")
