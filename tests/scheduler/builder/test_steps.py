@@ -89,6 +89,23 @@ def test_the_walk_ends_with_what_the_engine_binds_and_never_overfills_a_node(see
             assert used <= items[f"node/{node}"]["amounts"]["cpu"]
 
 
+def test_a_remedy_raises_a_priority_with_a_new_class():
+    rows = [each | {"priority": "100"} if each["kind"] != "node" else each for each in preset("Preemption")]
+    remedies = ask("why", rows, name="compositepodgroup/default/serving")["remedies"]
+    (raised,) = (each for each in remedies if "priority" in each["text"])
+    assert "default/decode-pod-0" in result(raised["rows"])
+
+
+def test_the_failed_cycle_of_a_lone_gang_that_runs_is_explained():
+    rows = [
+        row("node", "n", cpu=2),
+        row("group", "g", policy="gang", minimum=1),
+        row("pods", "p", parent="g", count=2, cpu=2),
+    ]
+    last = [step for step, _ in pictures(rows) if step["title"].startswith("Final status")][-1]
+    assert last["detail"].endswith("Pods that were bound earlier keep running.")
+
+
 FULL = [row("node", "n", cpu=2), row("pods", "p", count=2, cpu=2)]
 
 
