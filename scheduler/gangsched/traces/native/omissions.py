@@ -18,7 +18,7 @@ from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject
 
 
 def omissions(
-    old: ClusterObject | None, new: ClusterObject, manifest: Raw | None, known: Mapping[Identity, ClusterObject]
+    old: ClusterObject | None, new: ClusterObject | None, manifest: Raw | None, known: Mapping[Identity, ClusterObject]
 ) -> Iterator[InputError]:
     """Yield a fault if the update ``new`` drops a pod's requests, and one if it drops a job's queue.
 

@@ -66,6 +66,19 @@ def test_a_job_that_is_cancelled_under_kueue_gives_kueues_reason(name, word):
     assert word in whole
 
 
+def test_a_job_may_be_cancelled_in_the_instant_in_which_its_flavor_goes():
+    held = marked(job("b", 2, TWO_GPUS), labels={"kueue.x-k8s.io/queue-name": "lab"})
+    events = [HEADER, add(0, [kueue.flavor(), kueue.node(), *kueue.queue("lab", 1), held])]
+    replay = noted([*events, {"t": 10, "delete": [kueue.flavor(), held]}], policy="kueue")
+    assert reasons(replay) == {"deleted; not created: Kueue has not admitted its job"}
+
+
+def test_a_job_that_is_cancelled_as_it_arrives_is_not_judged():
+    brief = job("b", 2, TWO_GPUS)
+    replay = noted([HEADER, add(0, [node("n"), quota(0), brief]), {"t": 0, "delete": brief}])
+    assert reasons(replay) == {"deleted; not admitted"}
+
+
 def test_a_gang_that_could_start_without_its_held_pod_keeps_its_rejection():
     elastic = job("b", 2, TWO_GPUS, scheduling={"schedulingPolicy": {"gang": {"minCount": 1}}})
     replay = played([node("n", 4), quota(6)], elastic, is_cancelled=True)
