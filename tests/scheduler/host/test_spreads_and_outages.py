@@ -1,0 +1,138 @@
+"""What a cordon and an outage do to a hard topology spread. The bindings are those of Kubernetes 1.34."""
+
+from collections import Counter
+
+import pytest
+from attrs import evolve
+
+from gangsched import Engine, engine_at, to_manifest
+from gangsched.host.cordon_taints import CORDON
+from gangsched.whatif import changes
+from gangsched_framework.pod_spec import PodSpec
+from gangsched_plugins.backfill.run_times import _may_take
+from tests.node_manifests import edit
+from tests.scheduler.why.manifests import dumped, node, obj, spread, template
+
+HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
+HOSTS = [node(name) for name in "abcd"]
+
+
+def service(replicas, key, selector=None, **policy):
+    fields = {"topologySpreadConstraints": [spread(key) | policy], "nodeSelector": selector, "restartPolicy": "Always"}
+    each = template(0, meta={"labels": {"app": "x"}}, **fields)
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": "x"}}, "template": each}
+    return obj("apps/v1", "Deployment", "api", spec=spec)
+
+
+def running(nodes=HOSTS, **policy):
+    engine = Engine()
+    engine.apply(nodes, service(4, HOST, **policy))
+    engine.run()
+    return engine
+
+
+def node_b(engine):
+    return engine.cluster.nodes["b"].node
+
+
+def reloaded(engine, folder):
+    engine.save(folder / "engine.json")
+    return Engine.load(folder / "engine.json")
+
+
+@pytest.mark.parametrize("nodes", [HOSTS, list(map(dumped, HOSTS))], ids=["manifests", "dump"])
+@pytest.mark.parametrize(("policy", "bound"), [("Honor", 4), ("Ignore", 3)])
+def test_a_drained_node_leaves_only_a_spread_that_honours_taints(nodes, policy, bound):
+    engine = running(nodes, nodeTaintsPolicy=policy)
+    assert [job["bound"] for job in engine.whatif(drain="b").document()["evicted"]] == [bound]
+    engine.drain("b")
+    engine.run()
+    assert len(engine.bindings) == bound
+
+
+@pytest.mark.parametrize("nodes", [HOSTS, list(map(dumped, HOSTS))], ids=["manifests", "dump"])
+@pytest.mark.parametrize("route", ["same", "fork", "checkpoint"])
+@pytest.mark.parametrize("way", ["edit", "manifest", "object", "written"])
+def test_lifting_a_cordon_lifts_its_taint(nodes, route, way, tmp_path):
+    engine = running(nodes)
+    engine.apply(edit("b", unschedulable=True))
+    assert (node_b(engine).taints, node_b(engine).annotations) == ((CORDON,), {})
+    engine = {"same": lambda: engine, "fork": engine.fork, "checkpoint": lambda: reloaded(engine, tmp_path)}[route]()
+    opened = evolve(node_b(engine), unschedulable=False)
+    engine.apply({"edit": edit("b"), "manifest": nodes[1], "object": opened, "written": to_manifest(opened)}[way])
+    assert (node_b(engine).unschedulable, node_b(engine).taints) == (False, ())
+
+
+def test_a_node_that_a_server_reports_stays_as_it_is_but_a_copy_in_whatif_gets_the_taint():
+    cordoned = dumped(node("b", unschedulable=True))
+    engine = running(list(map(dumped, HOSTS)), nodeTaintsPolicy="Honor")
+    trial = engine.fork()
+    engine.apply({"type": "MODIFIED", "object": cordoned})
+    assert node_b(engine).taints == ()
+    changes.add(trial, [cordoned], finished=None)
+    assert node_b(trial).taints == (CORDON,)
+
+
+def test_an_engine_without_controllers_adds_no_taint():
+    engine = running()
+    engine.host.controllers.enabled = False
+    engine.apply(edit("b", unschedulable=True))
+    assert node_b(engine).taints == ()
+
+
+def test_a_drained_node_still_counts_for_the_commonest_kind():
+    engine = Engine()
+    engine.apply(node("a", 2), node("b", 4), node("c", 4))
+    engine.drain("b")
+    changes.add_nodes(engine, "1")
+    assert engine.cluster.nodes["b-new-1"].node.taints == ()
+
+
+def test_backfill_still_plans_with_a_slow_node_that_is_cordoned():
+    engine = running()
+    engine.drain("b")
+    assert _may_take(node_b(engine), PodSpec())
+
+
+def in_outage(folder, workload, rows, time="1h"):
+    """Zones a and b have one node each, and zone c has two."""
+    (folder / "outage.csv").write_text("\n".join(["node,cordon,down,up", *rows]))
+    nodes = [node(name, labels={ZONE: name[0], "tier": str(name[0] == "c")}) for name in ("a1", "b1", "c1", "c2")]
+    trace = [{"gangsched_trace": 1}, {"t": 0, "add": [*nodes, workload]}]
+    return engine_at(trace, time, failures=str(folder / "outage.csv"), quiet=True)
+
+
+def of_spread(engine):
+    return [text for text in engine.warnings if "spread" in text]
+
+
+ZONE_C = ["c1,,10m,5h", "c2,,10m,5h"]
+
+
+def test_maintenance_taints_a_node_until_its_end(tmp_path):
+    def taints(time):
+        return in_outage(tmp_path, service(1, ZONE), ["a1,10m,2h,3h"], time).cluster.nodes["a1"].node.taints
+
+    assert (taints("1h"), taints("4h")) == ((CORDON,), ())
+
+
+def test_an_outage_of_a_whole_domain_warns_once_and_its_advice_gives_the_real_bindings(tmp_path):
+    (warning,) = of_spread(in_outage(tmp_path, service(6, ZONE), [*ZONE_C, "b1,,20m,5h"]))
+    assert warning.startswith(f"deployment/default/api: an outage takes the last node of {ZONE}=c")
+    assert warning.endswith("minDomains: 3")
+    advised = in_outage(tmp_path, service(6, ZONE, minDomains=3), ZONE_C)
+    assert (Counter(advised.bindings.values()), of_spread(advised)) == ({"a1": 2, "b1": 2}, [])
+
+
+@pytest.mark.parametrize(
+    ("workload", "rows"),
+    [
+        (service(6, ZONE), ZONE_C[:1]),
+        (service(6, ZONE, nodeTaintsPolicy="Honor"), ZONE_C),
+        (service(6, ZONE, whenUnsatisfiable="ScheduleAnyway"), ZONE_C),
+        (service(6, ZONE, {"tier": "False"}), ZONE_C),
+    ],
+    ids=["a node is left", "honours taints", "soft", "never counted"],
+)
+def test_an_outage_that_the_replay_gets_right_gives_no_warning(workload, rows, tmp_path):
+    assert of_spread(in_outage(tmp_path, workload, rows)) == []
