@@ -26,7 +26,13 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
 
 @click.command(cls=ClusterCommand)
 @cluster_options
-@click.option("--add", multiple=True, metavar="FILE", help="Create or update these objects.")
+@click.option(
+    "--add",
+    multiple=True,
+    metavar="FILE",
+    help="Create or update these objects, as kubectl apply does. A workload with a new pod template, and a job that "
+    "keeps its size or has finished, are submitted again.",
+)
 @click.option(
     "--add-nodes",
     multiple=True,

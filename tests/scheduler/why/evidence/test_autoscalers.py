@@ -5,6 +5,7 @@ import json
 import pytest
 
 from gangsched.live.recording.snapshot import snapshot
+from gangsched.whatif.changes import Added
 from gangsched.whatif.comparison import compare
 from tests import pool_manifests
 from tests.scheduler.live.test_reading import forbidding
@@ -164,7 +165,7 @@ def test_a_provisioning_request_that_fails_is_quoted():
 
 def test_whatif_shows_the_nodes_that_come():
     engine = loaded(*SMALL, NOMINATED)
-    (effect,) = compare(engine, engine.fork(), {})
+    (effect,) = compare(engine, engine.fork(), {}, Added())
     assert (effect.document()["cause"], effect.document()["autoscaler"]["state"]) == ("provisioning", "coming")
 
 
