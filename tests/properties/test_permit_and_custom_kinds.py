@@ -99,7 +99,7 @@ def as_oracle(engine):
     state = engine._export("test")
     engine._restore({**state, "settings": evolve(state["settings"], oracle=True)}, engine.supplied_plugins)
     if (backlog := engine.core.queue.waiting.backlog) is not None:  # otherwise it would report retries that cannot fit
-        backlog.no_space = NoSpace(engine.core._handle)
+        backlog.sure_failures.no_space = NoSpace(engine.core._handle)
     return engine
 
 

@@ -281,7 +281,7 @@ def story(engine, seed):
     def note(report):
         seen.append((report.time, {pod: verdict.node for pod, verdict in report.pods.items()}))
         if (backlog := engine.core.queue.waiting.backlog) is not None:  # a skipped retry counts as a rejection
-            seen.append(sorted(job.key for job in backlog.rejected()))
+            seen.append(sorted(job.key for job in backlog.rejections.jobs()))
 
     engine.on_report.append(note)
     engine.apply(node(cpu=16, memory="32Gi"), make_queue("other").obj())

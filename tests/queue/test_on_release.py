@@ -43,9 +43,9 @@ CHANGES = {
 def test_a_backfill_that_has_run_out_of_jobs_looks_again_after_any_change(change):
     core, members = rejected_gang(policy="easy")
     backlog, later = core.queue.waiting.backlog, core.now + SECOND
-    assert backlog.is_paused_at(later)
+    assert backlog.backfill.is_paused_at(later)
     CHANGES[change](core.queue, members)
-    assert not backlog.is_paused_at(later)
+    assert not backlog.backfill.is_paused_at(later)
 
 
 def test_a_member_whose_binding_has_failed_counts_as_new():

@@ -175,8 +175,8 @@ def test_a_release_does_not_ask_about_each_waiting_size(policy):
     running(engine, node("n"), pod("large", 3, 1).obj(), pod("small", 1, 1).obj(), *(Queue(f"q{n}") for n in range(50)))
     running(engine, *(pod(f"p{n}", f"{2048 + n}m", 1).annotation(QUEUE_NAME, f"q{n % 50}").obj() for n in range(100)))
     backlog = engine.core.queue.waiting.backlog
-    no_space = backlog.no_space
-    backlog.no_space = lambda shape: asked.append(shape) or no_space(shape)
+    no_space = backlog.sure_failures.no_space
+    backlog.sure_failures.no_space = lambda shape: asked.append(shape) or no_space(shape)
 
     engine.finish("small")
 

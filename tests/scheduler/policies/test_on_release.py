@@ -125,7 +125,7 @@ def test_the_lane_tree_makes_the_attempts_of_the_plain_search(policy, seeds):
 
         def start(engine):
             engine._build(engine.config, Settings(retry="on-release", lane_tree=lane_tree), engine.registry)
-            assert isinstance(engine.core.queue.waiting.backlog._lanes, PlainLanes) != lane_tree
+            assert isinstance(engine.core.queue.waiting.backlog.order.lanes, PlainLanes) != lane_tree
             engine.on_report.append(lambda report: reports.append((report.time, report.entity)))
 
         run = replay_trace(rows, ["2x8gpu,cpu=32", "2x4gpu,cpu=48"], policy=policy, on_start=start, quiet=True)
