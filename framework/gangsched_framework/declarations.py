@@ -24,9 +24,10 @@ class DeclaresInertPoints(Plugin, Protocol):
 
 @runtime_checkable
 class StableKey(Plugin, Protocol):
-    """A QueueSort plugin whose ``sort_key`` or ``job_key`` changes only when the job or its pods change.
+    """A QueueSort plugin whose ``sort_key`` or ``job_key`` changes neither with time nor with a failed attempt.
 
-    It reads neither ``timestamp`` nor the clock, so a replay can predict the position of a retry in the queue.
+    It reads neither ``timestamp`` nor the clock, so a replay can predict the position of a retry in the queue. A fair
+    sort's key may still change with the cluster, as a job's share does when a node is added.
     """
 
     @property
