@@ -9,6 +9,7 @@ puts the rows into that page. Goal: no sort takes more than five times as long a
 from __future__ import annotations
 
 import argparse
+from collections.abc import Callable
 from pathlib import Path
 
 from benchmarks.performance_page import PAGE, Rows, command, markdown, rewritten
@@ -29,18 +30,19 @@ def rows(table: Path) -> Rows:
         yield f"`{policy}`", seconds, peak, f"{float(seconds) / of_drf:.1f}"
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def main(description: str | None, marker: str, rows_of: Callable[[Path], Rows]) -> None:
+    """Measure one table of the performance page on the job table that the command line names."""
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("table", type=Path)
     parser.add_argument("--write", action="store_true", help="rewrite that table of docs/reference/performance.md")
     asked = parser.parse_args()
     if not asked.table.is_file():
         parser.error(f"{asked.table} is not a file")
-    text = markdown(rows(asked.table.resolve()))
+    text = markdown(rows_of(asked.table.resolve()))
     print(text)
     if asked.write:
-        PAGE.write_text(rewritten(PAGE.read_text(encoding="utf-8"), {MARKER: text}), encoding="utf-8")
+        PAGE.write_text(rewritten(PAGE.read_text(encoding="utf-8"), {marker: text}), encoding="utf-8")
 
 
 if __name__ == "__main__":
-    main()
+    main(__doc__, MARKER, rows)

@@ -2,13 +2,14 @@
 
 import pytest
 
-from benchmarks import fair_sorts, large_job
+from benchmarks import fair_sorts, large_job, priorities
 from benchmarks.performance_page import CASES, TABLES, command, markdown, pages_with, rewritten
 from gangsched.bench.cases import find
 
 
 def test_the_page_has_a_place_for_every_table():
-    names = ("host", fair_sorts.MARKER, large_job.MARKER, *(table.__name__ for table in TABLES))
+    markers = fair_sorts.MARKER, large_job.MARKER, priorities.MARKER
+    names = ("host", *markers, *(table.__name__ for table in TABLES))
     parts = {name: f"new {name}" for name in names}
 
     page = "".join(pages_with(parts).values())
