@@ -66,7 +66,7 @@ def test_a_machine_that_keeps_refusing_is_cordoned(start, capsys):
 def test_a_late_answer_does_not_count_for_a_job_that_was_submitted_again(start, capsys):
     service = start(machines=1, m1=1)
     submit(service, "train", 1)
-    service.carry_out(service.core.step())
+    service.carry_out(service.core.step().decisions)
     service.remove("train")
     submit(service, "train", 1)
     assert story(service, capsys) == ["1 s m1 refuses to start a task", "1 s train runs", "101 s train ends"]
@@ -75,7 +75,7 @@ def test_a_late_answer_does_not_count_for_a_job_that_was_submitted_again(start, 
 def test_a_victim_whose_start_is_open_never_runs(start, capsys):
     service = start(machines=1)
     submit(service, "train", 1)
-    service.carry_out(service.core.step())
+    service.carry_out(service.core.step().decisions)
     submit(service, "urgent", 1, priority=10)
     assert story(service, capsys) == ["1 s urgent runs", "101 s urgent ends", "102 s train runs", "202 s train ends"]
 

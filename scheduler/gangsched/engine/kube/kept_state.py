@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from attrs import evolve
 
 from gangsched.engine.cluster.kept_pods import KeptPod, KeptPods, Pause
@@ -12,7 +14,9 @@ from gangsched_framework.saved_state import State
 from gangsched_queue.checkpoint import export_pod, restore_pod
 
 
-def with_kept_pods(state: QueueState, kept: KeptPods, now: int) -> QueueState:
+def with_kept_pods(
+    state: QueueState, kept: KeptPods, *, now: int, has_quorum: Callable[[EntityKey], bool]
+) -> QueueState:
     """Show a tree as backing off during its pause, and as the first of activeQ once that is over.
 
     A tree that is gated, or whose other members are ready for a cycle, stays where it is.
@@ -36,8 +40,10 @@ def with_kept_pods(state: QueueState, kept: KeptPods, now: int) -> QueueState:
             if now < pause.until:
                 # A backoff ends at the first whole second after ``expires``.
                 backoff[root] = evolve(tree, expires=pause.until - 1, heap="error")
-            else:
+            elif has_quorum(root):
                 due.append(evolve(tree, expires=None, heap=""))
+            else:  # PreEnqueue will gate it
+                parked[root] = evolve(tree, expires=None, heap="")
     by_expiry = sorted(backoff.values(), key=lambda each: (each.expires or 0, each.key))
     return evolve(state, active=(*due, *active.values()), backoff=tuple(by_expiry), parked=tuple(parked.values()))
 

@@ -1,5 +1,6 @@
 """Under ``retry: on-release``, a member whose binding fails keeps its node while its gang needs it."""
 
+import heapq
 from collections import Counter
 
 import pytest
@@ -164,6 +165,36 @@ def test_it_goes_first_only_until_it_is_whole():
     assert engine.bindings == {"default/g-0": "a", "default/rival": "c"}
 
 
+@pytest.mark.parametrize("bound_pods", [0, 1])
+@pytest.mark.parametrize("policy", ["strict-fifo", "easy"])
+def test_bindings_that_time_out_by_turns_do_not_starve_the_first_job(policy, bound_pods):
+    timeouts = {"a": 61, "b": 83, "c": 127}
+    core = Scheduler.from_config(Engine(policy=policy, plugins=["Priority"]).config)
+    limit = "gangsched.dev/time-limit", "1h"
+    for name in (*timeouts, *["good"] * bound_pods):
+        core.add(node(name).label("good", str(name == "good")).obj())
+    core.add(make_pod_group("g").min_count(3 + bound_pods).obj())
+    for number in range(3 + bound_pods):
+        core.add(member(f"g-{number}").annotation(*limit).obj())
+    binds, answers = binds_of(core), []
+    core.add(make_pod_group("rival").min_count(3).priority(9).obj())
+    for number in range(3):
+        core.add(member(f"rival-{number}", "rival").priority(9).annotation(*limit).obj())
+    while not any("rival" in bind.pod for bind in binds):
+        assert core.now < 12 * 130 * SECOND
+        for bind in binds:
+            if bind.node in timeouts:
+                heapq.heappush(answers, (core.now + timeouts[bind.node] * SECOND, bind.pod))
+            else:
+                core.bound(bind.pod)
+                core.update(core.pod(bind.pod).bound_to(bind.node))
+        if answers and answers[0][0] <= core.now:
+            core.bind_failed(heapq.heappop(answers)[1], "timeout")
+        if core.peek() is None:
+            core.advance(SECOND)
+        binds = [] if core.peek() is None else binds_of(core)
+
+
 def test_a_restart_in_a_pause_lets_the_gang_go_first():
     engine, _ = paused()
     restarted = engine.restarted(engine.config)
@@ -191,6 +222,52 @@ def test_a_deletion_frees_the_node_at_once(deleted):
     assert "default/rival" in engine.bindings
     assert "g-1" not in held(engine)["b"]
     assert engine.core.peek() is None
+
+
+@pytest.mark.parametrize(
+    "change", [[make_pod_group("g").min_count(1).obj()], [make_pod("g-2").in_group("g").obj()]], ids=["minimum", "pod"]
+)
+def test_the_pause_ends_when_the_gang_is_whole_without_the_pod(change):
+    engine, _ = paused(times=10**6)
+    engine.apply(change)
+    engine.run_ready()
+    assert held(engine)["b"][-1] == "rival"
+
+
+def test_a_look_at_the_queue_does_not_give_the_node_to_a_session():
+    engine, _ = paused("volcano", objects=(*NODES, *GANG), retry="on-release")
+    engine.advance(2)
+    assert engine.core.peek() == GROUP.key
+    assert not any("bound in part" in warning for warning in engine.warnings)
+    engine.apply(lone("rival").scheduler("volcano").obj())
+    engine.run()
+    assert engine.bindings == WHOLE
+
+
+def test_a_gang_that_has_lost_its_quorum_is_neither_ready_nor_advised_to_make_room():
+    gang = [make_pod_group("g").min_count(3).obj(), *GANG[1:], make_pod("g-2").in_group("g").obj()]
+    engine, _ = paused(objects=(*NODES, *gang))
+    engine.delete("pod/g-2")
+    engine.advance(2)
+    assert [each.key for each in engine.queue_state().parked] == [GROUP.key]
+    assert engine.step() is None
+    assert engine.warnings == []
+
+
+def test_a_failure_in_a_wide_tree_reads_only_its_own_group(monkeypatch):
+    core = Scheduler.from_config(Engine(policy="fifo").config)
+    core.add(NODES[0])
+    core.add(make_composite_pod_group("top").min_group_count(20).obj())
+    for child in (f"c{number}" for number in range(20)):
+        core.add(make_pod_group(child).parent("top").min_count(2).obj())
+        core.add(make_pod(f"{child}-0").in_group(child).obj())
+        core.add(make_pod(f"{child}-1").in_group(child).obj())
+    binds, counted, forest = binds_of(core), [], core.world.forest
+    scheduled_count = forest.scheduled_count
+    monkeypatch.setattr(forest, "scheduled_count", lambda leaf: counted.append(leaf) or scheduled_count(leaf))
+    for bind in binds[::2]:
+        core.bind_failed(bind.pod, "down", bind.uid)
+    assert len(counted) == 20
 
 
 def core_with_open_bindings(*plugins):
@@ -378,7 +455,7 @@ def test_the_warning_quotes_a_binding_that_keeps_failing():
 def test_no_warning_names_a_gang_whose_pods_expect_a_node_or_are_gated(last):
     failed = member("g-1").condition("PodScheduled", "False", "Unschedulable")
     engine = Engine(policy="drf")
-    engine.apply(NODES, make_pod_group("g").min_count(3).obj(), member("g-0").node("a").obj())
+    engine.apply(NODES, make_pod_group("g").min_count(2).obj(), member("g-0").node("a").obj())
     engine.apply(last.condition("PodScheduled", "False", "Unschedulable").obj())
     assert engine.warnings == []
     engine.apply(failed.obj())
