@@ -7,12 +7,15 @@ from collections.abc import Iterable
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, cast
 
+from attrs import evolve
+
 from gangsched.documents import markdown
-from gangsched.documents.columns import counted
+from gangsched.documents.columns import counted, listed
 from gangsched.documents.narrow import blocks, with_text, wrapped
 from gangsched.documents.notebook import ShownAsText
 from gangsched.documents.writing import write_whole
 from gangsched.experiments.judging.cheapest import Candidate, Choice
+from gangsched.experiments.judging.coverage import Coverage, coverage_of
 from gangsched.experiments.judging.effects import Effect, Values, paired_effect, without_verdict
 from gangsched.experiments.judging.figures import Value
 from gangsched.experiments.judging.headline import Headline, headline_of
@@ -26,6 +29,7 @@ from gangsched.experiments.text.opening import verdict_on_times
 from gangsched.experiments.text.prices import Prices
 from gangsched.experiments.text.sweep_prices import Columns, columns_of
 from gangsched.experiments.text.tables import Cells, Missed
+from gangsched.experiments.text.unserved import ONLY_SERVED
 from gangsched.experiments.text.views import markdown_table, not_judged_markdown, not_judged_text
 from gangsched.experiments.text.wording import as_sentence
 from gangsched.replay.options import File
@@ -163,9 +167,13 @@ class Sweep(ShownAsText):
         for setting, baseline in baselines_of(list(by_seed)).items():
             pairs = [(by_seed[baseline][seed], run) for seed, run in by_seed[setting].items()]
             labels = dict(zip(AXES, setting, strict=True)) | {"against": dict(zip(AXES, baseline, strict=True))}
+            outcome = self._comparisons.get(setting)
             for metric in METRICS:
-                before = self._values(baseline, metric, [row for row, _ in pairs])
-                effect = paired_effect(metric, before, self._values(setting, metric, [row for _, row in pairs]))
+                if outcome is not None and outcome.coverage.only_served:  # ``runs`` has the times of all jobs
+                    effect = outcome.listed_effect(1, metric, None)
+                else:
+                    before = self._values(baseline, metric, [row for row, _ in pairs])
+                    effect = paired_effect(metric, before, self._values(setting, metric, [row for _, row in pairs]))
                 if effect is not None:
                     effects.append(labels | (without_verdict(effect) if setting in self._with_other_jobs else effect))
         return effects
@@ -202,7 +210,8 @@ class Sweep(ShownAsText):
         """
         check_report(path)
         cells = cheapest_text.table(self._choice) if self._choice.goals else self._means()
-        page = sweep_page(self._choice, self.verdict or self._price_sentences, cells, self.not_judged, command)
+        sentences = self.verdict or [*self._price_sentences, *self._coverage_sentences()]
+        page = sweep_page(self._choice, sentences, cells, self.not_judged, command)
         os.makedirs(os.path.dirname(os.path.abspath(path)), exist_ok=True)
         write_whole(os.fspath(path), page.encode())
 
@@ -282,9 +291,13 @@ class Sweep(ShownAsText):
         lines = [[*map(str.upper, axes), "RUNS", *headlines.values(), *of_prices.values()]]
         for setting, run in {setting_of(run): run for run in self.runs}.items():
             count = cells.get((setting, "jobs"), {"n": 0})["n"]
-            means = [cells.get((setting, name)) for name in headlines]
-            means += [_mean_of(self._candidates[setting], name, value) for name, value in of_prices]
-            lines.append([*(_label(run[axis]) for axis in axes), str(count), *map(_with_interval, means)])
+            means = {name: cells.get((setting, name)) for name in headlines}
+            own = self._candidates.get(setting)
+            if own is not None and self._coverages[setting].only_served:
+                own = own.covering(self._coverages[setting])
+                means |= {name: _mean_of(own, name, None) for name in means if METRICS[name].needs_served_jobs}
+            figures = [*means.values(), *(_mean_of(own, name, value) for name, value in of_prices if own)]
+            lines.append([*(_label(run[axis]) for axis in axes), str(count), *map(_with_interval, figures)])
         return lines
 
     @cached_property
@@ -297,7 +310,9 @@ class Sweep(ShownAsText):
         for row in self._headline_effects:
             against = ", ".join(_label(row["against"][axis]) for axis in axes if row["against"][axis] != row[axis])
             effect = cast(Effect, row)
-            change = f"{change_text(effect)} ({evidence_text(effect)})"
+            outcome = self._comparisons.get(setting_of(row))
+            is_large = outcome is not None and outcome.has_large_unclear_change(1, effect["metric"])
+            change = f"{change_text(effect, is_large=is_large)} ({evidence_text(effect)})"
             lines.append([*(_label(row[axis]) for axis in axes), against, change])
         return [[*map(str.upper, axes), "AGAINST", f"mean {self._headline.noun}".upper()], *lines] if lines else []
 
@@ -314,7 +329,36 @@ class Sweep(ShownAsText):
             setting: self._choice.compared(candidates[baseline], candidates[setting], [name(baseline), name(setting)])
             for setting, baseline in baselines_of(list(candidates)).items()
         }
-        return {setting: each for setting, each in outcomes.items() if each is not None}
+        return {
+            setting: evolve(each, shared_coverage=self._coverages[setting])
+            for setting, each in outcomes.items()
+            if each is not None
+        }
+
+    @cached_property
+    def _coverages(self) -> dict[Setting, Coverage]:
+        """Which jobs the times of each setting cover. A baseline and all that are compared with it agree on that."""
+        groups: dict[Setting, list[Setting]] = {}
+        for setting, baseline in baselines_of(list(self._candidates)).items():
+            groups.setdefault(baseline, [baseline]).append(setting)
+        coverages = dict.fromkeys(self._candidates, Coverage())
+        for group in groups.values():
+            members = [self._candidates[setting] for setting in group]
+            if members[0].on_trace is not None:
+                runs = [each.on_trace for each in members if each.on_trace]
+                resamples = [list(filter(None, each.resamples)) for each in members if each.on_trace]
+                coverages |= dict.fromkeys(group, coverage_of(runs, resamples))
+        return coverages
+
+    def _coverage_sentences(self) -> list[str]:
+        """Say if the times leave out jobs, and name the settings that this flatters."""
+        outcomes = [each for each in self._comparisons.values() if each.coverage.only_served]
+        if not outcomes:
+            return []
+        sentences = [f"Some jobs are unserved both in a setting and in its baseline, so {ONLY_SERVED}."]
+        if flattered := [f'"{each.names[1]}"' for each in outcomes if each.more_lost_jobs(1) > 0]:
+            sentences.append(on_one_line(f"Fewer jobs are served under {listed(flattered)} than under the baseline."))
+        return sentences
 
     @cached_property
     def _with_other_jobs(self) -> dict[Setting, Outcome]:
@@ -335,7 +379,7 @@ class Sweep(ShownAsText):
         return sentences
 
     def _advice(self) -> list[str]:
-        opening = [*self._price_sentences, *filter(None, [self._headline.meaning])]
+        opening = [*self._price_sentences, *self._coverage_sentences(), *filter(None, [self._headline.meaning])]
         if len(self.runs) > 1 and all(run["seed"] is None for run in self.runs):
             return [*opening, "These are the figures in this one run; --seeds tells whether a difference is noise."]
         return [*opening, *advice(cast(list[Effect], self._headline_effects))]

@@ -283,7 +283,7 @@ def test_a_folder_of_0_1_0_tells_its_stuck_jobs_from_those_that_still_run():
 
 CUT = (
     "jobs that arrive after 30s are left out, because --until ends the replay there; a job that still waits counts as "
-    "one that never starts"
+    "unserved, also for a goal"
 )
 
 
@@ -297,7 +297,7 @@ def test_a_folder_says_that_until_left_jobs_out(until, not_judged):
 def test_a_job_that_waits_at_until_gets_a_caveat_even_if_no_job_arrives_later():
     jobs = [{"submit": 0, "duration": 100, "gpus": 8}] * 2
     (caveat,) = compare(jobs, nodes="1x8gpu", until=50, policies=["fifo"]).not_judged
-    assert caveat == "when --until ends the replay, a job that still waits counts as one that never starts"
+    assert caveat == "when --until ends the replay, a job that still waits counts as unserved, also for a goal"
     assert compare(jobs, nodes="1x8gpu", until=150, policies=["fifo"]).not_judged == []
 
 

@@ -64,7 +64,7 @@ def effect_chart(table: MainTable) -> Iterator[str]:
 
 def mark_of(outcome: Outcome, index: int, metric: str, value: Value | None) -> Mark | None:
     """Return how one figure of the run at ``index`` differs from the baseline's, or None if that is unknown."""
-    before, after = (outcome.runs[at].metric(metric, value) for at in (0, index))
+    before, after = (outcome.compared[at].metric(metric, value) for at in (0, index))
     if before is None or after is None or outcome.pair(index, value).has_other_jobs:
         return None
     effect, interval = outcome.effect(index, metric, value), None

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from gangsched.experiments.judging.cheapest import Candidate, Choice
+from gangsched.experiments.judging.coverage import Coverage
 from gangsched.experiments.judging.figures import Value
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.text.main_table import title_of_price
@@ -17,11 +18,15 @@ Columns = dict[tuple[str, Value | None], str]
 
 
 class Priced(NamedTuple):
-    """The ``prices`` that a winner has ``against`` another setting, and the titles of the columns that back them."""
+    """The ``prices`` that a winner has ``against`` another setting, and the titles of the columns that back them.
+
+    ``coverage`` says which jobs the prices' times cover.
+    """
 
     against: Candidate
     prices: Sequence[Price]
     columns: Columns
+    coverage: Coverage
 
 
 def prices_of_winner(winner: Candidate, choice: Choice) -> Priced | None:
@@ -44,7 +49,7 @@ def prices_of_winner(winner: Candidate, choice: Choice) -> Priced | None:
         else:
             prices = Prices(outcome).named(1)
         if prices:
-            return Priced(other, prices, columns_of(prices, outcome))
+            return Priced(other, prices, columns_of(prices, outcome), outcome.coverage)
     return None
 
 

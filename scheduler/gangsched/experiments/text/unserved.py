@@ -1,6 +1,7 @@
 """The sentences about jobs that fail, get stuck or never start.
 
 Such jobs skew a run's times either way: they lighten its load, but one that waits is queued until the replay ends.
+If ``until`` has stopped the replay, a job that waits may yet start, so the sentences say that it "still waits".
 """
 
 from __future__ import annotations
@@ -11,6 +12,20 @@ from gangsched.documents.columns import counted, listed
 from gangsched.experiments.judging.figures import Unserved, value_text
 from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.judging.pairing import Pair
+from gangsched.experiments.text.wording import as_sentence
+
+ONLY_SERVED = "the times cover only the jobs that each run serves"
+_STILL_WAIT = "[job still waits|jobs still wait] at the stop"
+
+
+def waiting_clause(pair: Pair) -> str:
+    """Return a clause such as ``3 fewer jobs still wait at the stop``, for runs that differ in that number."""
+    return counted(abs(pair.more_waiting), f"{'more' if pair.more_waiting > 0 else 'fewer'} {_STILL_WAIT}")
+
+
+def other_waiting_clause(pair: Pair) -> str:
+    """Return a clause that counts the jobs that wait only in the later run."""
+    return counted(len(pair.newly_waiting), f"other {_STILL_WAIT}")
 
 
 def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
@@ -25,7 +40,7 @@ def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
     counts = {value: count for value in outcome.named_values if (count := outcome.pair(index, value).newly_unserved)}
     rows = [f"{value_text(value)} ({counts[value]:,})" for value in sorted(counts, key=lambda value: -counts[value])]
     where = f", in {outcome.column} {listed(rows)}" if rows else ""
-    return f"Under {outcome.labels[index]} but not under {outcome.labels[0]}, {_newly(pair)}{where}."
+    return f"Under {outcome.labels[index]} but not under {outcome.labels[0]}, {_newly(pair, outcome)}{where}."
 
 
 def newly_served_sentence(outcome: Outcome) -> str:
@@ -36,21 +51,33 @@ def newly_served_sentence(outcome: Outcome) -> str:
     pair = outcome.pair(-1).reversed()
     if len(outcome.runs) < 2 or not pair.newly_unserved:
         return ""
-    return f"Under {outcome.labels[0]} but not under {outcome.labels[-1]}, {_newly(pair)}, which skews the times."
+    is_harmless = outcome.coverage.only_served or (outcome.coverage.is_at_stop and not outcome.more_lost_jobs(-1))
+    result = "" if is_harmless else ", which skews the times"
+    return f"Under {outcome.labels[0]} but not under {outcome.labels[-1]}, {_newly(pair, outcome)}{result}."
 
 
-def always_unserved_sentence(outcome: Outcome) -> str:
+def always_unserved_sentences(outcome: Outcome) -> list[str]:
     """Return a sentence that names the jobs served in neither the first nor the last run of a comparison.
 
-    A job is not served if it fails, gets stuck or never starts. Return '' if there is no such job.
+    A job is not served if it fails, gets stuck or never starts. Return none if there is no such job. If the
+    times leave out the unserved jobs, say so, and fall back to an earlier run that has such a job.
     """
-    jobs = outcome.pair(-1).stuck_in_both
-    if not jobs:
-        return ""
-    runs = outcome.labels[0] if len(outcome.runs) == 1 else f"both {outcome.labels[0]} and {outcome.labels[-1]}"
-    is_left_out = any(verdict["stuck_in_both"] for verdict in outcome.verdicts)
-    result = "which does not count against a relative goal" if is_left_out else "which skews the times"
-    return f"Under {runs}, {named_jobs(jobs)}, {result}."
+    coverage, last = outcome.coverage, len(outcome.runs) - 1
+    indexes = range(last, 0, -1) if coverage.only_served else [last]
+    index = next((each for each in indexes if outcome.pair(each).stuck_in_both), None)
+    if index is None:
+        return []
+    jobs = outcome.pair(index).stuck_in_both
+    runs = outcome.labels[0] if len(outcome.runs) == 1 else f"both {outcome.labels[0]} and {outcome.labels[index]}"
+    opening = f"Under {runs}, {named_jobs(jobs, is_at_stop=coverage.is_at_stop)}"
+    if any(verdict["stuck_in_both"] for verdict in outcome.verdicts):
+        of_times = [as_sentence(ONLY_SERVED)] if coverage.only_served else []
+        return [f"{opening}, which does not count against a relative goal.", *of_times]
+    if coverage.only_served:
+        return [f"{opening}, so {ONLY_SERVED}."]
+    if coverage.is_at_stop and all(job.is_waiting for job in jobs):
+        return [f"{opening}. The times count each wait up to the stop."]
+    return [f"{opening}, which skews the times."]
 
 
 def resamples_sentence(outcome: Outcome) -> str:
@@ -61,22 +88,30 @@ def resamples_sentence(outcome: Outcome) -> str:
     """
     in_resamples = {outcome.unserved(index) for index in range(len(outcome.runs))}
     if len(in_resamples) > 1 and len({run.whole.unserved for run in outcome.runs}) == 1:
-        return "In the resamples, the runs differ in how many jobs never start, fail or get stuck."
+        verbs = "fail or still wait at the stop" if outcome.coverage.is_at_stop else "never start, fail or get stuck"
+        return f"In the resamples, the runs differ in how many jobs {verbs}."
     return ""
 
 
-def named_jobs(jobs: Sequence[Unserved]) -> str:
+def named_jobs(jobs: Sequence[Unserved], *, is_at_stop: bool) -> str:
     """Return a clause that counts and names the jobs, such as ``2 jobs never start (a, b)``."""
     stopped = sum(job.is_stopped for job in jobs)
-    return f"{_what_happens(len(jobs) - stopped, stopped)} ({listed(job.name for job in jobs)})"
+    waiting = sum(job.is_waiting for job in jobs) if is_at_stop else 0
+    return f"{_what_happens(len(jobs) - stopped, stopped, waiting)} ({listed(job.name for job in jobs)})"
 
 
-def _newly(pair: Pair) -> str:
-    return _what_happens(pair.newly_unplaced, pair.newly_stopped)
+def _newly(pair: Pair, outcome: Outcome) -> str:
+    waiting = len(pair.newly_waiting) if outcome.coverage.is_at_stop else 0
+    return _what_happens(pair.newly_unplaced, pair.newly_stopped, waiting)
 
 
-def _what_happens(never_placed: int, stopped: int) -> str:
+def _what_happens(never_placed: int, stopped: int, waiting: int) -> str:
+    """``waiting`` counts those of the jobs that only wait at the stop."""
     count = never_placed + stopped
+    if waiting == count:
+        return counted(count, _STILL_WAIT)
+    if waiting:
+        return f"{counted(count, 'job')} have ended unserved or still wait at the stop"
     if count == 1:
         return "1 job never starts" if never_placed else "1 job fails or gets stuck"
     verbs = "never start" if not stopped else "never start, fail or get stuck" if never_placed else "fail or get stuck"

@@ -1,0 +1,151 @@
+"""Which jobs the times of a verdict cover: under ``until``, and beside a job that starts in no run."""
+
+import re
+
+import pytest
+
+from gangsched import compare, replay_trace, sweep
+from gangsched.experiments.judging.coverage import Coverage, coverage_of
+from gangsched.experiments.judging.figures import Figures, Measured, Unserved
+from tests.queue_histories import volcano_queue
+from tests.scheduler.experiments.traces import DAY
+
+pytestmark = pytest.mark.usefixtures("sweeps_without_workers")
+
+
+def job(name, submit, duration, gpus=4, **more):
+    return dict(name=name, submit=submit, duration=duration, gpus=gpus, **more)
+
+
+def verdict(result):
+    return result.finding["sentences"][0].removeprefix("In this one replay, ")
+
+
+def change(result):
+    return re.search(r"^  change +(.*)", result.text(), re.MULTILINE)[1].split()
+
+
+# --- a replay that until stops ----------------------------------------------------------------------------------------
+
+BURST = [job("first", 0, 100), job("long", 1, 1000), *(job(f"short-{at}", 2, 10) for at in range(5))]
+LATE = [job("busy", 2000, 100), job("slow", 2001, 1000), job("a", 2002, 10, gpus=2), job("b", 2002, 10, gpus=2)]
+STOPPED = dict(trace=BURST + LATE, nodes="1x4gpu", until=2105, quiet=True)
+"""At the stop, ``a`` and ``b`` wait under fifo, and ``slow`` waits under sjf."""
+
+
+@pytest.mark.parametrize(
+    "policies, expected",
+    [
+        (["fifo", "sjf"], "sjf cuts the mean time queued against fifo, and 1 fewer job still waits at the stop"),
+        (["sjf", "fifo"], "fifo raises the mean time queued against sjf, and 1 more job still waits at the stop"),
+    ],
+)
+def test_a_stopped_replay_is_judged_by_the_waits_up_to_the_stop(policies, expected):
+    result = compare(policies=policies, **STOPPED)
+    assert verdict(result).startswith(expected)
+    assert "never start" not in result.text()
+
+
+def test_the_jobs_that_wait_at_the_stop_do_not_turn_the_verdict():
+    late = [job("busy", 2000, 100), job("a", 2001, 900, gpus=2), job("b", 2001, 900, gpus=2), job("quick", 2002, 10)]
+    stopped = STOPPED | {"trace": BURST + late}
+    cuts, raises = (verdict(compare(policies=each, **stopped)) for each in (["fifo", "sjf"], ["sjf", "fifo"]))
+    assert cuts.startswith("sjf cuts the mean time queued against fifo, but 1 more job still waits at the stop")
+    assert raises.startswith("fifo raises the mean time queued against sjf, but 1 fewer job still waits at the stop")
+
+
+def test_run_folders_and_finished_replays_get_the_same_verdict_at_the_stop():
+    replays = {policy: replay_trace(policy=policy, out=policy, **STOPPED) for policy in ("fifo", "sjf")}
+    expected = verdict(compare(policies=["fifo", "sjf"], **STOPPED))
+    assert verdict(compare(runs=replays)) == verdict(compare(runs=["fifo", "sjf"])) == expected
+
+
+def test_goals_still_count_a_job_that_waits_at_the_stop():
+    assert not compare(policies=["fifo", "sjf"], require="queued_mean<=1x", **STOPPED).goals_met
+    passed = compare(policies=["fifo", "sjf"], require="evictions<=0", **STOPPED)
+    assert "but 1 other job still waits at the stop" in verdict(passed)
+
+
+@pytest.mark.parametrize(
+    "until, expected",
+    [
+        (2050, "proportion cuts the mean time queued against fifo, but 1 more job still waits at the stop"),
+        (DAY, "proportion serves fewer jobs than fifo."),
+    ],
+)
+def test_a_refused_job_is_in_the_verdict_whether_or_not_until_stops_the_replay(until, expected):
+    jobs = [job("refused", 0, 1500, queue="small"), *(job(f"j{at}", 1, 10, gpus=1, queue="big") for at in range(9))]
+    jobs.append(job("last", 2000, 100, gpus=1, queue="big"))
+    small = volcano_queue("small")
+    small.setdefault("spec", {})["capability"] = {"nvidia.com/gpu": 2}
+    options = dict(queues=[small, volcano_queue("big")], until=until, quiet=True)
+    assert verdict(compare(jobs, "1x4gpu", policies=["fifo", "proportion"], **options)).startswith(expected)
+
+
+def figures(*unserved, stop=None):
+    metrics = {"jobs": 9, "never_placed": sum(not each.is_stopped for each in unserved)}
+    return Figures(Measured(metrics, len(unserved) - metrics["never_placed"], unserved_jobs=unserved, stop=stop), {})
+
+
+A, B = (Unserved(name, name, is_stopped=False, is_waiting=True) for name in "ab")
+EVICTED = Unserved("e", "e", is_stopped=True, is_waiting=True)
+
+
+@pytest.mark.parametrize(
+    "runs, resamples, expected",
+    [
+        ([figures(A, stop=5), figures(B, stop=5)], [], Coverage(is_at_stop=True)),
+        ([figures(A, stop=5), figures()], [], Coverage(is_at_stop=True)),
+        ([figures(A, stop=5), figures(B, stop=6)], [], Coverage()),
+        ([figures(A, stop=5), figures(B)], [], Coverage()),
+        ([figures(A, stop=5)] * 2, [], Coverage(is_at_stop=True, only_served=True)),
+        ([figures(A, stop=5)] * 2, [figures(A, stop=5), figures(A, B, stop=5)], Coverage(is_at_stop=True)),
+        ([figures(EVICTED, stop=5)] * 2, [], Coverage(is_at_stop=True)),
+        ([figures(A), figures(A, B)], [], Coverage()),
+        ([figures(A)], [], Coverage()),
+    ],
+)
+def test_waits_are_compared_only_if_they_end_together(runs, resamples, expected):
+    assert coverage_of(runs, [[each] for each in resamples]) == expected
+
+
+# --- a job that is larger than the cluster ----------------------------------------------------------------------------
+
+DAYS = [
+    each | {"submit": day * DAY + each["submit"], "name": f"{each['name']}-{day}"} for day in range(5) for each in BURST
+]
+HUGE = job("huge", 5, 10, gpus=16)
+
+
+@pytest.mark.parametrize("until", [None, 4 * DAY + 1240])
+def test_an_oversized_job_changes_neither_the_verdict_nor_the_times(until):
+    last = job("last", 4 * DAY + 1100, 5000, gpus=0)
+    options = dict(nodes="1x4gpu", policies=["fifo", "sjf"], seeds=2, resample="days", until=until, quiet=True)
+    plain, skewed = (compare([*DAYS, last, *more], **options) for more in ([], [HUGE]))
+    assert plain.finding["winner"] == skewed.finding["winner"] == "sjf"
+    assert change(skewed) == change(plain)
+    assert skewed.finding["sentences"][1] == plain.finding["sentences"][1]
+    assert "so the times cover only the jobs that each run serves." in " ".join(skewed.finding["sentences"])
+    assert skewed.table[0]["queued_mean"] > 5 * plain.table[0]["queued_mean"], "the JSON keeps the replay's figure"
+
+
+def test_a_third_run_that_serves_the_oversized_job_leaves_the_others_alone():
+    plain = compare(DAYS, "1x4gpu", policies=["fifo", "sjf"], quiet=True)
+    result = compare([*DAYS, HUGE], "1x4gpu", policies=["fifo", "sjf", "fifo+nodes=9x4gpu"], quiet=True)
+    assert change(result)[0] == change(plain)[0]
+    assert "Under both fifo and sjf, 1 job never starts (huge), so the times" in " ".join(result.finding["sentences"])
+
+
+def test_a_sweep_leaves_the_oversized_job_out_too_and_so_does_its_cache():
+    def swept(jobs):
+        return sweep(jobs, "1x4gpu", policies=["fifo", "sjf"], seeds=2, resample="days", cache="cache", quiet=True)
+
+    def effect(result):
+        return next(each for each in result.effects if each["metric"] == "queued_mean")
+
+    plain, fresh, cached = swept(DAYS), swept([*DAYS, HUGE]), swept([*DAYS, HUGE])
+    assert effect(plain)["direction"] == "less"
+    assert effect(plain) == effect(fresh) == effect(cached)
+    assert (cached.reused, cached.text()) == (4, fresh.text())
+    assert fresh.text().splitlines()[1].split()[:4] == plain.text().splitlines()[1].split()[:4]
+    assert "the times cover only the jobs that each run serves" in " ".join(fresh.text().split())
