@@ -4,6 +4,7 @@ import pandas as pd
 import pytest
 
 from gangsched import replay_trace
+from gangsched.traces.tables.cells import Notation
 
 NODE = [{"name": "n", "cpu": 8, "gpus": 1}]
 
@@ -21,6 +22,18 @@ def test_each_32_bit_tenth_of_a_cpu_is_read_exactly():
 @pytest.mark.parametrize("cpu, read", [(700 * 0.001, 0.7), (0.8004, 0.801), (1e-9, 0.001), (7.0001, 7.001)])
 def test_only_a_real_fraction_of_a_millicore_rounds_up(cpu, read):
     assert replay_trace(jobs_of(1, cpu=cpu), NODE, quiet=True).jobs[0]["cpus"] == read
+
+
+@pytest.mark.parametrize("column, each, count, node", [("memory_g", 0.8, 10, 8), ("memory_gib", 25.6, 1, 25.6)])
+def test_32_bit_memory_fills_the_node_that_its_csv_fills(column, each, count, node):
+    jobs = jobs_of(count, **{column: each}).astype({column: "float32"})
+    replay = replay_trace(jobs, [{"name": "n", "cpu": 8, column: node}], policy="fifo", quiet=True)
+    assert [job["wait"] for job in replay.jobs] == [0] * count
+
+
+def test_whole_mebibytes_stay_exact_as_gibibytes():
+    mebibytes = range(600_000, 601_000)  # some of them are the 32-bit float of a shorter number
+    assert [Notation("point").memory(str(each / 1024), 2**30) / 2**20 for each in mebibytes] == list(mebibytes)
 
 
 def test_five_32_bit_fifths_share_one_gpu():
