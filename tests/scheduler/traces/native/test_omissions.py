@@ -84,6 +84,13 @@ def test_an_update_that_loses_nothing_by_mistake_draws_no_warning(tmp_path, obje
     assert dropped(after_update(tmp_path, objects, new)) == []
 
 
+@pytest.mark.parametrize("phase", ["Succeeded", "Failed"])
+def test_a_pod_that_a_short_update_ends_keeps_its_gpus_and_queue_in_the_tables(tmp_path, phase):
+    replay = after_update(tmp_path, [queue("team"), in_queue(TRAINER)], with_container() | {"status": {"phase": phase}})
+    assert [(row["gpus"], row["queue"]) for row in (*replay.whole_jobs, *replay.pods)] == [(8, "team")] * 2
+    assert replay.whole_jobs[0]["ended"] == 60
+
+
 def test_a_recording_draws_no_warning(tmp_path):
     assert dropped(after_update(tmp_path, [TRAINER], with_container(image="v2"), {"recorded": True})) == []
 
