@@ -136,6 +136,21 @@ def test_a_third_run_that_serves_the_oversized_job_leaves_the_others_alone():
     assert "Under both fifo and sjf, 1 job never starts (huge), so the times" in " ".join(result.finding["sentences"])
 
 
+def test_a_queue_does_not_lose_because_a_third_run_serves_its_large_job():
+    jobs = [job("busy", 0, 1000, queue="a"), job("small", 0, 10, gpus=0, queue="b")]
+    jobs += [job("large", 1, 10, gpus=8, queue="b"), job("late", 5000, 10, queue="a")]
+    result = compare(jobs, "1x4gpu", policies=["fifo", "sjf", "fifo+nodes=2x4gpu"], quiet=True)
+    assert "fifo+nodes=2x4gpu serves more jobs than fifo." in verdict(result)
+    assert "grows" not in result.text()
+
+
+def test_a_queue_that_waits_longer_in_all_still_loses_beside_a_newly_served_job():
+    jobs = [job("large", 0, 1000, gpus=8, queue="b"), *(job(f"j{at}", 1, 10, gpus=1, queue="b") for at in range(4))]
+    jobs.append(job("other", 0, 10, gpus=0, queue="a"))
+    result = compare(jobs, "1x4gpu", policies=["fifo", "sjf", "fifo+nodes=2x4gpu"], quiet=True)
+    assert 'serves more jobs than fifo, but the mean time queued of queue "b" grows' in verdict(result)
+
+
 def test_a_sweep_leaves_the_oversized_job_out_too_and_so_does_its_cache():
     def swept(jobs):
         return sweep(jobs, "1x4gpu", policies=["fifo", "sjf"], seeds=2, resample="days", cache="cache", quiet=True)
