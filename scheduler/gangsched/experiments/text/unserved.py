@@ -43,6 +43,19 @@ def newly_unserved_sentence(outcome: Outcome, index: int) -> str:
     return f"Under {outcome.labels[index]} but not under {outcome.labels[0]}, {_newly(pair, outcome)}{where}."
 
 
+def waiting_again_sentence(outcome: Outcome, index: int) -> str:
+    """Return a sentence on the jobs that have started and wait again at the stop, or '' if the runs have equally many.
+
+    The table counts only the jobs that were never placed, so it could seem to contradict the verdict's count.
+    """
+    pair = outcome.pair(index)
+    before, after = (sum(job.is_stopped for job in run.waiting_jobs) for run in (pair.before, pair.after))
+    if not outcome.coverage.is_at_stop or not pair.more_waiting or before == after:
+        return ""
+    counts = f"{before:,} under {outcome.labels[0]} and {after:,} under {outcome.labels[index]}"
+    return f'The jobs that still wait include ones that had started, which "never placed" does not count: {counts}.'
+
+
 def newly_served_sentence(outcome: Outcome) -> str:
     """Return a sentence that counts the jobs served in the last run of a comparison but not in the first run.
 

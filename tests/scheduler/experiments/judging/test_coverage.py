@@ -60,6 +60,14 @@ def test_run_folders_and_finished_replays_get_the_same_verdict_at_the_stop():
     assert verdict(compare(runs=replays)) == verdict(compare(runs=["fifo", "sjf"])) == expected
 
 
+def test_evicted_jobs_explain_why_more_jobs_wait_although_fewer_were_never_placed():
+    jobs = [job("a", 0, 5000, gpus=2), job("b", 0, 5000, gpus=2), job("quick", 10, 1000)]
+    result = compare(jobs, "1x4gpu", policies=["fifo", "srtf"], until=500, quiet=True)
+    assert [run["never_placed"] for run in result.table] == [1, 0]
+    assert "1 more job still waits at the stop" in verdict(result)
+    assert '"never placed" does not count: 0 under fifo and 2 under srtf.' in " ".join(result.finding["sentences"])
+
+
 def test_goals_still_count_a_job_that_waits_at_the_stop():
     assert not compare(policies=["fifo", "sjf"], require="queued_mean<=1x", **STOPPED).goals_met
     passed = compare(policies=["fifo", "sjf"], require="evictions<=0", **STOPPED)
