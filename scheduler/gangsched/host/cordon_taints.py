@@ -8,9 +8,9 @@ from __future__ import annotations
 from attrs import evolve
 
 from gangsched.manifests.reading.context import Context
-from gangsched_framework.objects import Node, Taint
+from gangsched_framework.objects import Node
+from gangsched_plugins.common.cordons import CORDON
 
-CORDON = Taint("node.kubernetes.io/unschedulable", "", "NoSchedule")
 _TAINTED = "tainted for a cordon"
 """The table of ``Context.facts`` with the names of the nodes that got the taint here."""
 
@@ -27,10 +27,13 @@ class CordonTaints:
 
     def following_cordon(self, node: Node, *, may_add: bool) -> Node:
         """Return the node with the taint if it is cordoned and ``may_add`` allows that, and otherwise without it."""
+        # A program may have read the node while it was cordoned, and apply it later, renamed or to another engine.
+        if any(taint is CORDON for taint in node.taints):
+            self._remember(node.name)
         if node.unschedulable and any(taint.key == CORDON.key for taint in node.taints):
             return node
         if node.unschedulable and may_add:
-            self._context.facts.setdefault(_TAINTED, {})[node.name] = "true"
+            self._remember(node.name)
             return evolve(node, taints=(*node.taints, CORDON))
         node = self.without_own_taint(node)
         self.forget(node.name)
@@ -41,6 +44,9 @@ class CordonTaints:
         if node.name not in self._context.facts.get(_TAINTED, ()):
             return node
         return evolve(node, taints=tuple(taint for taint in node.taints if taint != CORDON))
+
+    def _remember(self, name: str) -> None:
+        self._context.facts.setdefault(_TAINTED, {})[name] = "true"
 
     def forget(self, name: str) -> None:
         self._context.facts.get(_TAINTED, {}).pop(name, None)

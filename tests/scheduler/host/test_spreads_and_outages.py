@@ -6,10 +6,10 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, engine_at, to_manifest
-from gangsched.host.cordon_taints import CORDON
 from gangsched.whatif import changes
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_plugins.backfill.run_times import _may_take
+from gangsched_plugins.common.cordons import CORDON
 from tests.node_manifests import edit
 from tests.scheduler.why.manifests import dumped, node, obj, spread, template
 
@@ -63,6 +63,31 @@ def test_lifting_a_cordon_lifts_its_taint(nodes, route, way, tmp_path):
     assert (node_b(engine).unschedulable, node_b(engine).taints) == (False, ())
 
 
+@pytest.mark.parametrize("way", ["renamed", "another engine", "deleted", "cordoned again"])
+def test_a_node_that_was_read_while_cordoned_opens_wherever_it_is_applied(way):
+    engine = running()
+    engine.drain("b")
+    cordoned = node_b(engine)
+    opened = evolve(cordoned, unschedulable=False)
+    if way == "renamed":
+        opened = evolve(opened, name="e", uid="")
+    elif way == "another engine":
+        engine = Engine()
+    elif way == "deleted":
+        engine.delete("node/b")
+    else:
+        engine.apply(opened)
+        engine.apply(cordoned)
+    engine.apply(opened)
+    assert engine.cluster.nodes[opened.name].node.taints == ()
+
+
+def test_a_taint_that_a_manifest_states_stays_without_a_cordon():
+    engine = Engine()
+    engine.apply(node("b", taints=[{"key": CORDON.key, "effect": "NoSchedule"}]))
+    assert node_b(engine).taints == (CORDON,)
+
+
 def test_a_node_that_a_server_reports_stays_as_it_is_but_a_copy_in_whatif_gets_the_taint():
     cordoned = dumped(node("b", unschedulable=True))
     engine = running(list(map(dumped, HOSTS)), nodeTaintsPolicy="Honor")
@@ -92,6 +117,14 @@ def test_backfill_still_plans_with_a_slow_node_that_is_cordoned():
     engine = running()
     engine.drain("b")
     assert _may_take(node_b(engine), PodSpec())
+
+
+def test_backfill_does_not_plan_with_a_node_that_is_cordoned_in_a_dump():
+    engine = running(list(map(dumped, HOSTS)))
+    engine.api_server.cordon_for_maintenance("b", is_on=True)
+    assert _may_take(node_b(engine), PodSpec())
+    engine = running([dumped(node("b", unschedulable=True, taints=[{"key": CORDON.key, "effect": "NoSchedule"}]))])
+    assert not _may_take(node_b(engine), PodSpec())
 
 
 def in_outage(folder, workload, rows, time="1h"):
