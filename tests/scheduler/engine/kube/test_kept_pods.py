@@ -377,6 +377,17 @@ def test_a_copy_in_a_pause_decides_like_its_original(tmp_path):
         assert engine.bindings == {"default/g-0": "a", "default/rival": "b"}
 
 
+def test_an_open_binding_of_a_state_without_the_optional_keys_is_kept_if_it_fails():
+    original, (_, second) = core_with_open_bindings()
+    state = original.export_state()
+    del state["kept"], state["kept_until"], state["failed_bindings"], state["queue"]["backlog"]["partly_bound"]
+    core = Scheduler.from_config(Engine(policy="drf").config)
+    core.restore_state(state)
+    core.add(RIVAL)
+    core.bind_failed(second.pod, "down", second.uid)
+    assert binds_of(core) == [second]
+
+
 def test_nothing_remains_of_a_job_that_is_gone():
     engine, _ = paused(objects=(*NODES, *GANG), times=10**6)
     engine.run()
