@@ -8,8 +8,8 @@ from __future__ import annotations
 from attrs import evolve
 
 from gangsched.manifests.reading.context import Context
+from gangsched_framework.cordons import CORDON
 from gangsched_framework.objects import Node
-from gangsched_plugins.common.cordons import CORDON
 
 _TAINTED = "tainted for a cordon"
 """The table of ``Context.facts`` with the names of the nodes that got the taint here."""

@@ -7,9 +7,9 @@ from attrs import evolve
 
 from gangsched import Engine, engine_at, to_manifest
 from gangsched.whatif import changes
+from gangsched_framework.cordons import CORDON
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_plugins.backfill.run_times import _may_take
-from gangsched_plugins.common.cordons import CORDON
 from tests.node_manifests import edit
 from tests.scheduler.why.manifests import dumped, node, obj, spread, template
 

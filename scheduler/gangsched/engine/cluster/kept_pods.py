@@ -87,7 +87,7 @@ class KeptPods:
 
     def end_pause(self, root: EntityKey | None) -> None:
         """Have the tree's pods released before the next cycle. A tree without a pause is ignored."""
-        if root in self.pauses:
+        if root is not None and root in self.pauses:
             self.pauses[root].until = _CUT_SHORT
 
     def end_pauses_on(self, node: str) -> None:
