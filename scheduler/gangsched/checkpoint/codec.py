@@ -16,6 +16,7 @@ import numpy as np
 from gangsched.checkpoint.older_nodes import record_users_taints
 from gangsched.checkpoint.schema import stored_types, unknown_name
 from gangsched.config import FeatureGates
+from gangsched_framework.cordons import CORDON
 from gangsched_framework.custom_objects import ReadOnlyDict
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.objects import EntityKey
@@ -51,7 +52,11 @@ def encode(state: object) -> dict[str, Any]:
     """``types``, ``objects`` and ``state`` as JSON values. Raises GangschedError for a value of another type."""
     encoder = _Encoder()
     encoded = encoder.value(state)
-    return {"types": encoder.types, "objects": encoder.objects, "state": encoded}
+    document = {"types": encoder.types, "objects": encoder.objects, "state": encoded}
+    # The host tells its own taint from an equal one of a node's owner by identity, so a loaded node needs the same one.
+    if (index := encoder.index_of(CORDON)) is not None:
+        document["cordon"] = index
+    return document
 
 
 class _Encoder:
@@ -91,6 +96,11 @@ class _Encoder:
         if kind is Derived:
             return None
         return self._plugin_value(value)
+
+    def index_of(self, value: object) -> int | None:
+        """The place of this very object in ``objects``, if it was written."""
+        ref = self._refs.get(id(value))
+        return None if ref is None else int(ref[1])
 
     def _plugin_value(self, value: Any) -> Any:
         """The types that only a user's plugin stores."""
@@ -148,8 +158,9 @@ def decode(document: Mapping[str, Any]) -> Any:
             return objects[item[1]] if item[0] == "ref" else build[item[0]]([value(each) for each in item[1:]])
         return {key: value(each) for key, each in item.items()} if type(item) is dict else item
 
-    for item in document["objects"]:
-        objects.append(value(item))  # noqa: PERF401 (each may refer to those before it)
+    cordon = document.get("cordon")
+    for index, item in enumerate(document["objects"]):  # each may refer to those before it
+        objects.append(CORDON if index == cordon else value(item))
     state = value(document["state"])
     if "last_applied" not in document["types"].get("Node", ()):
         record_users_taints(objects, state)

@@ -82,6 +82,28 @@ def test_a_node_that_was_read_while_cordoned_opens_wherever_it_is_applied(way):
     assert engine.cluster.nodes[opened.name].node.taints == ()
 
 
+@pytest.mark.parametrize("route", ["same", "checkpoint"])
+@pytest.mark.parametrize("way", ["object", "written", "edit"])
+def test_a_cordoned_node_of_one_engine_opens_in_another(route, way, tmp_path):
+    engine = running()
+    engine.drain("b")
+    cordoned = node_b(engine if route == "same" else reloaded(engine, tmp_path))
+    opened = evolve(cordoned, unschedulable=False)
+    other = Engine()
+    if way == "edit":
+        other.apply(to_manifest(cordoned))
+        assert node_b(other).taints == (CORDON,)
+    other.apply({"object": opened, "written": to_manifest(opened), "edit": edit("b")}[way])
+    assert (node_b(other).unschedulable, node_b(other).taints) == (False, ())
+
+
+def test_a_cordons_taint_that_the_node_came_with_is_written_out(tmp_path):
+    taints = [{"key": CORDON.key, "effect": "NoSchedule"}]
+    engine = running([node("a"), node("b", unschedulable=True, taints=taints)])
+    engine.drain("a")
+    assert to_manifest(node_b(reloaded(engine, tmp_path)))["spec"]["taints"] == taints
+
+
 def test_a_taint_that_a_manifest_states_stays_without_a_cordon():
     engine = Engine()
     engine.apply(node("b", taints=[{"key": CORDON.key, "effect": "NoSchedule"}]))
