@@ -35,7 +35,9 @@ def coverage_of(runs: Sequence[Figures], resamples: Sequence[Sequence[Figures]])
     All runs share one coverage, because a table shows only one figure for the baseline.
     """
     first, *later = (run.whole for run in runs)
-    shares_unserved = any(_share_unserved_jobs(first, each) for each in later)
+    # A run that serves a job which the baseline starves would alone count that job's wait, and so seem to lose.
+    serves_other_jobs = any(Pair(each, first).newly_unserved for each in later)
+    shares_unserved = not serves_other_jobs and any(_share_unserved_jobs(first, each) for each in later)
     stops = {run.whole.stop for run in runs if run.whole.stop is not None or run.whole.waiting_jobs}
     replays = [runs, *zip(*resamples, strict=False)]  # a sweep's failed resamples leave unequal numbers
     has_waiting_jobs = any(each.whole.waiting_jobs for of_runs in replays for each in of_runs)

@@ -64,7 +64,7 @@ def newly_served_sentence(outcome: Outcome) -> str:
     pair = outcome.pair(-1).reversed()
     if len(outcome.runs) < 2 or not pair.newly_unserved:
         return ""
-    is_harmless = outcome.coverage.only_served or (outcome.coverage.is_at_stop and not outcome.more_lost_jobs(-1))
+    is_harmless = outcome.coverage.is_at_stop and not outcome.more_lost_jobs(-1)
     result = "" if is_harmless else ", which skews the times"
     return f"Under {outcome.labels[0]} but not under {outcome.labels[-1]}, {_newly(pair, outcome)}{result}."
 

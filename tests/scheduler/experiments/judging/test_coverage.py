@@ -137,11 +137,25 @@ def test_an_oversized_job_changes_neither_the_verdict_nor_the_times(until):
     assert skewed.table[0]["queued_mean"] > 5 * plain.table[0]["queued_mean"], "the JSON keeps the replay's figure"
 
 
-def test_a_third_run_that_serves_the_oversized_job_leaves_the_others_alone():
-    plain = compare(DAYS, "1x4gpu", policies=["fifo", "sjf"], quiet=True)
-    result = compare([*DAYS, HUGE], "1x4gpu", policies=["fifo", "sjf", "fifo+nodes=9x4gpu"], quiet=True)
-    assert change(result)[0] == change(plain)[0]
-    assert "Under both fifo and sjf, 1 job never starts (huge), so the times" in " ".join(result.finding["sentences"])
+def test_a_middle_size_does_not_reverse_the_effect_of_a_cluster_that_serves_the_large_jobs():
+    jobs = [job(f"small-{at}", at * 7200 + at % 5 * 60, 3000 + at % 7 * 900) for at in range(84)]
+    jobs += [job(f"large-{at}", 1000 + at * DAY, 30000 + at * 500, gpus=16) for at in range(7)]
+
+    def effect_of_largest(*clusters):
+        result = sweep(jobs, clusters, policies=["fifo"], seeds=4, resample="days", quiet=True)
+        return [each for each in result.effects if each["metric"] == "queued_mean"][-1]
+
+    alone = effect_of_largest("1x4gpu", "4x4gpu")
+    beside_middle_size = effect_of_largest("1x4gpu", "2x4gpu", "4x4gpu")
+    assert alone["direction"] == beside_middle_size["direction"] == "less"
+    assert alone["on_trace"] == beside_middle_size["on_trace"]
+
+
+def test_a_queue_without_a_served_job_keeps_its_effects_but_gets_no_direction():
+    jobs = [*(each | {"queue": "a"} for each in DAYS), HUGE | {"queue": "b"}]
+    result = compare(jobs, "1x4gpu", policies=["fifo", "sjf"], seeds=2, by="queue", quiet=True)
+    directions = {each["value"]: each["direction"] for each in result.effects if each["metric"] == "queued_mean"}
+    assert directions == {None: "less", "a": "less", "b": None}
 
 
 def test_a_queue_does_not_lose_because_a_third_run_serves_its_large_job():
