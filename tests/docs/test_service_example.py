@@ -56,6 +56,14 @@ def test_after_a_restart_the_gang_that_is_bound_in_part_goes_first(example, star
     assert story(restarted, capsys)[:2] == ["2 s train runs", "102 s train ends"]
 
 
+def test_a_job_that_is_cancelled_while_it_runs_does_not_end_again(start, capsys):
+    service = start()
+    submit(service, "first", 2)
+    submit(service, "second", 2, seconds=10)
+    service.agents.send(5, lambda service: service.remove("first"))
+    assert story(service, capsys) == ["1 s first runs", "6 s second runs", "16 s second ends"]
+
+
 def test_a_machine_that_keeps_refusing_is_cordoned(start, capsys):
     service = start(machines=3, m2=10**6)
     submit(service, "train", 2)
