@@ -7,6 +7,8 @@ import pytest
 
 from gangsched import Bind, Engine, Evict, Scheduler, make_composite_pod_group, make_node, make_pod, make_pod_group
 from gangsched_framework.durations import SECOND
+from gangsched_queue.on_release.partly_bound import PartlyBound
+from tests.call_counts import calls_of
 from tests.scheduler.built_gangs import with_copies
 
 OWN_POLICIES = ["fifo", "sjf", "drf", "hdrf", "proportion", "easy", "conservative"]
@@ -471,3 +473,35 @@ def test_no_warning_names_a_gang_whose_pods_expect_a_node_or_are_gated(last):
     assert engine.warnings == []
     engine.apply(failed.obj())
     assert bool(engine.warnings) == bool(last.obj().scheduling_gates)
+
+
+@pytest.mark.parametrize("do_all_fail", [False, True])
+def test_failed_bindings_in_a_wide_tree_take_linear_work(do_all_fail):
+    def calls(children):
+        engine = Engine(policy="drf")
+        failures = children if do_all_fail else 1
+        Refuses(engine, failures, pods={f"{at:03}" for at in range(failures)})
+        engine.apply([node(f"n{at}").obj() for at in range(children)])
+        tree = [make_composite_pod_group("t").min_group_count(children).obj()]
+        for name in (f"{at:03}" for at in range(children)):
+            tree += [make_pod_group(name).min_count(1).parent("t").obj(), member(name, name).obj()]
+        engine.apply(tree)
+        count = calls_of(engine.run)
+        assert len(engine.bindings) == children
+        return count
+
+    assert calls(200) < 4.4 * calls(50)
+
+
+def test_a_pop_reads_only_the_first_of_many_gangs_that_are_bound_in_part(monkeypatch):
+    engine = Engine(policy="drf")
+    Refuses(engine, 6 * 30, pods=[f"g{at}-1" for at in range(30)])
+    engine.apply([node(f"n{at}").obj() for at in range(60)])
+    for at in range(30):
+        gang = f"g{at}"
+        engine.apply(make_pod_group(gang).min_count(2).obj(), [member(f"{gang}-{n}", gang).obj() for n in (0, 1)])
+    asked, goes_first = [], PartlyBound.goes_first
+    monkeypatch.setattr(PartlyBound, "goes_first", lambda self, root: asked.append(root) or goes_first(self, root))
+    engine.run()
+    assert len(engine.bindings) == 60
+    assert 30 <= len(asked) < 10 * 30

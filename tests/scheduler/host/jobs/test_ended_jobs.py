@@ -1,7 +1,5 @@
 """An ended job reserves nothing, and a deleted job's pods count for no later job. A pod takes a whole node."""
 
-import cProfile
-import pstats
 from pathlib import Path
 
 import pytest
@@ -9,6 +7,7 @@ from attrs import evolve
 
 from gangsched import Engine, make_pod_group, make_pods
 from gangsched_framework.durations import DURATION, SECOND
+from tests.call_counts import calls_of
 from tests.scheduler.host.running import at, evict, lasting, places, ran, started, then
 from tests.scheduler.why.manifests import (
     GPU,
@@ -244,12 +243,6 @@ def test_victims_resume_although_their_group_is_replaced():
 
 
 # --- costs
-
-
-def calls_of(work):
-    with cProfile.Profile() as profile:
-        work()
-    return pstats.Stats(profile).total_calls
 
 
 @pytest.mark.parametrize("launcher", [{}, lasting(1), lasting(1000)])
