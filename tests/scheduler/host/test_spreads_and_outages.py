@@ -191,3 +191,12 @@ def test_an_outage_of_a_whole_domain_warns_once_and_its_advice_gives_the_real_bi
 )
 def test_an_outage_that_the_replay_gets_right_gives_no_warning(workload, rows, tmp_path):
     assert of_spread(in_outage(tmp_path, workload, rows)) == []
+
+
+def test_an_outage_checks_services_that_spread_alike_only_once():
+    engine = Engine()
+    services = [service(1, ZONE), service(1, ZONE), service(1, ZONE, minDomains=2), service(1, ZONE, {"tier": "x"})]
+    engine.apply(each | {"metadata": {"name": f"api-{at}"}} for at, each in enumerate(services))
+    jobs = engine.api_server.jobs
+    names = sorted(map(jobs.workload_name_of, jobs.samples_with_hard_spread()))
+    assert names == [f"deployment/default/api-{at}" for at in (0, 2, 3)]

@@ -38,6 +38,17 @@ def counts_tainted_nodes(spread: TopologySpreadConstraint) -> bool:
     return spread.when_unsatisfiable == "DoNotSchedule" and spread.node_taints_policy != "Honor"
 
 
+def _domains_of_hard_spreads(pod: Pod) -> str:
+    """A label for all that decides which domains the pod's hard spreads count, or '' if it has none.
+
+    The workload is left out, because thousands of services may spread in the same way.
+    """
+    spec = pod.spec
+    hard = filter(counts_tainted_nodes, spec.topology_spread_constraints)
+    rules = [(spread.topology_key, spread.min_domains, spread.node_affinity_policy) for spread in hard]
+    return repr((rules, spec.node_selector, spec.node_affinity)) if rules else ""
+
+
 class JobIndex:
     """Groups the pods of one core by job, workload, PodGroup and node.
 
@@ -144,15 +155,8 @@ class JobIndex:
         return self._grouping("daemon", node_of_daemon)
 
     def samples_with_hard_spread(self) -> list[Pod]:
-        """One pod of each workload or job that has a hard topology spread which ignores taints."""
-        return self._grouping("hard spread", self._name_if_spread).samples()
-
-    def _name_if_spread(self, pod: Pod) -> str:
-        spreads = pod.spec.topology_spread_constraints
-        if not any(map(counts_tainted_nodes, spreads)):
-            return ""
-        keys = (spread.topology_key for spread in spreads)  # the roles of one workload may differ in them
-        return " ".join((self.workload_name_of(pod), *keys))
+        """One pod for each way in which the hard topology spreads that ignore taints count their domains."""
+        return self._grouping("hard spread", _domains_of_hard_spreads).samples()
 
     def keys(self) -> Iterator[str]:
         """The created pods in the order of their arrival, then the held ones."""
