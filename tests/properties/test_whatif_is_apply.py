@@ -25,6 +25,8 @@ def manifests(kind, setting, size, name="subject", gpus=1):
         objects = [clique_set(clique("work", 2, gpus), groups=[group("unit", ["work"], size - 1)], scheduler=scheduler)]
     else:
         objects = AnyJob(kind, scheduler, name=name, size=size, gpus=gpus).objects()
+    if kind == "Job":  # only an Indexed Job may change its completions
+        objects[-1]["spec"]["completions"] = 9
     if kind == "LeaderWorkerSet":  # it scales by groups
         objects[-1]["spec"]["replicas"] = size - 1
         objects[-1]["spec"]["leaderWorkerTemplate"]["size"] = 2

@@ -40,6 +40,14 @@ class Job(WorkloadKind):
         modes = {dig(each, "spec", "completionMode") or "NonIndexed" for each in (old, new)}
         return "completionMode" if len(modes) > 1 else ""
 
+    def _server_refuses_update(self, old: Raw, new: Raw) -> bool:
+        """Upstream: ``validateCompletions``. A manifest that omits ``completions`` keeps the server's."""
+        if super()._server_refuses_update(old, new):
+            return True
+        if dig(new, "spec", "completionMode") == "Indexed":
+            return False
+        return dig(new, "spec", "completions") not in (None, dig(old, "spec", "completions"))
+
     def stops_at_first_success(self, manifest: Raw | None) -> bool:
         return dig(manifest, "spec", "completions") is None  # manageJob
 
