@@ -1,6 +1,7 @@
 """Finds what an update has left out because its author meant it as a patch.
 
-An update replaces the whole object. Stored traces must keep opening, so these faults are only warnings.
+An update replaces the whole object. Stored traces must keep opening, so these faults are only warnings, unless the
+update has never been valid.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from gangsched.manifests.reading.marks import KUEUE_QUEUE
 from gangsched.manifests.reading.unchecked import text_at
 from gangsched.manifests.validation.resources import is_whole
 from gangsched.traces.events import Identity
+from gangsched.traces.native.short_forms import lacking_field, was_completed
 from gangsched_framework.errors import InputError
 from gangsched_framework.objects import DEFAULT_QUEUE, QUEUE_NAME, ClusterObject, Group, Pod
 
@@ -33,6 +35,19 @@ def omissions(
             yield invalid(f"the update drops the pod's requests for {', '.join(names)}; repeat them, or request 0")
     if (queue := _dropped_queue(old, new, manifest)) and _decides_queue(new, known):
         yield invalid(f"the update drops the job's queue {printable(queue)}; repeat it, or name another queue")
+
+
+def refusal_of_patch(
+    old: ClusterObject | None, new: ClusterObject, manifest: Raw, known: Mapping[Identity, ClusterObject]
+) -> InputError | None:
+    """Return the update's first omission if the update also leaves out a required field that the object has had."""
+    field = lacking_field(manifest)
+    if not field or not isinstance(old, Pod | Group) or was_completed(old):
+        return None
+    problem = next(omissions(old, new, manifest, known), None)
+    if problem is not None:
+        problem.message += f"; it also lacks the {field}, and an update replaces the whole object"
+    return problem
 
 
 def _dropped_requests(old: Pod, new: Pod) -> list[str]:

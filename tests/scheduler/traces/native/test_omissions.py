@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import make_pod, make_queue
+from gangsched import GangschedError, make_pod, make_queue
 from gangsched_framework.objects import QUEUE_NAME
 from tests.scheduler.replay.noted import GPU, marked, noted, replayed, with_gpus
 from tests.scheduler.replay.traces import HEADER, add, composite, group, pod, update
@@ -47,10 +47,10 @@ def test_a_new_image_warns_and_repeating_the_requests_keeps_the_gpus(tmp_path):
 LIMIT_RANGE = obj("v1", "LimitRange", "r", spec={"limits": [{"type": "Container", "defaultRequest": {"cpu": 1}}]})
 KUEUE_LABEL = {"kueue.x-k8s.io/queue-name": "team"}
 PATCHES = {
-    "an empty container": ([TRAINER], with_container(), GPU),
-    "in a List": ([TRAINER], {"apiVersion": "v1", "kind": "List", "items": [with_container()]}, GPU),
-    "only CPU": ([pod("a")], with_container(), "for cpu;"),
-    "a device beside a default": ([LIMIT_RANGE, TRAINER], with_container(), f"for {GPU};"),
+    "an empty container": ([with_container(resources={"requests": {GPU: 8}})], with_container(), GPU),
+    "in a List": ([TRAINER], {"apiVersion": "v1", "kind": "List", "items": [with_container(image="v2")]}, GPU),
+    "only CPU": ([pod("a")], with_container(image="v2"), "for cpu;"),
+    "a device beside a default": ([LIMIT_RANGE, TRAINER], with_container(image="v2"), f"for {GPU};"),
     "a lone pod's queue": ([queue("team"), in_queue(pod("a"))], pod("a"), "queue team"),
     "a gang's queue": ([queue("team"), in_queue(group("a", 2))], group("a", 1), "queue team"),
     "a tree's queue": ([queue("team"), in_queue(composite("a", 2))], composite("a", 1), "queue team"),
@@ -64,6 +64,25 @@ def test_a_patch_draws_one_warning_that_names_the_object_and_its_loss(tmp_path, 
     (warning,) = dropped(after_update(tmp_path, objects, patch))
     assert "/a: " in warning
     assert words in warning
+
+
+SHORT_TREE = composite("a", 1) | {"spec": {"schedulingPolicy": {"gang": {"minGroupCount": 1}}}}
+INCOMPLETE_PATCHES = {
+    "of a pod": (TRAINER, with_container(), "requests.*lacks the image"),
+    "in a List": (TRAINER, {"apiVersion": "v1", "kind": "List", "items": [with_container()]}, "lacks the image"),
+    "of a tree": (in_queue(composite("a", 2)), SHORT_TREE, "queue team.*lacks the workloadRef"),
+}
+
+
+@pytest.mark.parametrize("whole, patch, words", INCOMPLETE_PATCHES.values(), ids=INCOMPLETE_PATCHES)
+def test_a_patch_that_also_drops_a_required_field_is_refused(tmp_path, whole, patch, words):
+    with pytest.raises(GangschedError, match=rf"t\.jsonl:3: .*/a: .*{words}"):
+        after_update(tmp_path, [queue("team"), whole], patch)
+
+
+def test_a_lenient_replay_skips_a_refused_patch(tmp_path):
+    events = [add(0, [TRAINER, with_gpus(pod("b"), 8)]), update(60, with_container())]
+    assert replayed(tmp_path, events, nodes=NODES, lenient=True).whole_jobs[1]["placed"] == 3600
 
 
 MEMBER = pod("a", in_group="g")
