@@ -1,12 +1,14 @@
 """Weighs what an engine keeps, with its bounded caches, while jobs and nodes come and go."""
 
 import gc
+import json
 import sys
 from types import FunctionType, ModuleType
 
 import pytest
 
 from gangsched import Engine
+from gangsched.manifests.reading.sources import Source
 from gangsched_framework.api import Pod
 from gangsched_framework.durations import SECOND
 from gangsched_framework.pod_spec import PodSpec
@@ -108,3 +110,18 @@ def test_the_idle_cursor_of_a_rare_rule_keeps_no_deleted_pods():
     engine.apply(node("n1"))
     run_and_delete(engine, job("later", 2), bound=2)
     assert not [each.name for each in reachable(engine) if isinstance(each, Pod) and "batch" in each.name]
+
+
+def test_the_text_of_an_applied_file_is_freed_without_a_garbage_collection(tmp_path):
+    """The commands collect rarely, so a reference cycle would add each file to their peak memory."""
+    path = tmp_path / "cluster.json"
+    path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [node("n0"), job("batch", 2)]}))
+    engine = Engine()
+    gc.disable()
+    try:
+        engine.apply(path)
+        kept = [each.name for each in gc.get_objects() if type(each) is Source]
+    finally:
+        gc.enable()
+    assert len(engine.cluster.pods) == 2
+    assert str(path) not in kept
