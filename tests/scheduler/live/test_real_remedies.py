@@ -2,10 +2,12 @@
 
 import json
 import os
+from contextlib import suppress
 
 import pytest
 
 from gangsched import Engine
+from gangsched.live.client.api import ApiError
 from gangsched.why.remedies.edits import json_patch
 from tests.scheduler.cli.command import gangsched, gangsched_json
 from tests.scheduler.live.control_plane import ABSENT, INSTALLED, PODS, PROGRAMS, ControlPlane, eventually
@@ -31,6 +33,16 @@ class Cluster(ControlPlane):
             is_global = each["kind"] in ("Node", "StorageClass", "PriorityClass")
             self.create(each if is_global else with_meta(each, namespace="default"))
             eventually(lambda: all(quota["status"] for quota in self.items(f"{CORE}/resourcequotas").values()))
+
+    def wait_for_class(self, name):
+        """Wait until a pod may name this PriorityClass, because admission learns of a class through a watch."""
+        probe = with_meta(pod("probe", 0, 1, priorityClassName=name), namespace="default")
+
+        def is_admitted():
+            with suppress(ApiError):
+                return self.admin.request("POST", PODS, probe, dryRun="All")
+
+        eventually(is_admitted)
 
     def wait_for_pods(self, bound=0, refused=0):
         def counts():
@@ -245,7 +257,9 @@ def test_a_claim_and_then_its_local_volume_are_created(cluster):
 
 def test_a_job_that_needs_a_new_class_gets_only_that_and_keeps_its_claim(cluster):
     low = obj("scheduling.k8s.io/v1", "PriorityClass", "low", value=5)
-    cluster.add(node("a"), low, pod("old", 0, 32, nodeName="a", priorityClassName="low"), plain_job())
+    cluster.add(node("a"), low)
+    cluster.wait_for_class("low")
+    cluster.add(pod("old", 0, 32, nodeName="a", priorityClassName="low"), plain_job())
     cluster.wait_for_pods(bound=1, refused=1)
     uid = cluster.items(WORKLOADS[-1])["j"]["metadata"]["uid"]
     owned = {"ownerReferences": [{"apiVersion": "batch/v1", "kind": "Job", "name": "j", "uid": uid}]}
