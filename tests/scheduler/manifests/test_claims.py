@@ -48,6 +48,7 @@ def test_errors_name_the_field(wrong, path):
         ([pod("p", claims="c"), claim("c")], "holds no ResourceSlice"),
         ([pod("p", claims="c", nodeName="n1"), claim("c")], "holds no device"),
         ([gpus("n1", {"allowMultipleAllocations": True})], "allowMultipleAllocations: the field is not modelled"),
+        ([gpus("n1", {"nodeAllocatableResources": {"cpu": {}}})], "nodeAllocatableResources: the field is not modell"),
         ([gpus("n1", 0), gpus("n1", name="more")], 'resourceSliceCount: the value is 1, but the input has 2 for "n1"'),
         (
             [pod("p", containers=[{"name": "c", "image": "i", "resources": {"limits": {BY_CLASS: 1}}}])],
@@ -60,6 +61,21 @@ def test_errors_name_the_field(wrong, path):
 def test_warnings(tmp_path, items, pattern):
     (warning,) = read(tmp_path, *BASE, *items).decoder.warnings
     assert re.search(pattern, warning)
+
+
+def test_the_fields_of_kubernetes_1_37_are_known(tmp_path):
+    devices = gpus("n1", 0, skipNodeOperations=["*"], partitionTypeAttribute="example.com/profile")
+    csi_node = manifest("storage.k8s.io/v1", "CSINode", "n1", spec={"drivers": []}) | {"status": {}}
+    engine = read(tmp_path, *BASE, devices, csi_node, claim("c"), pod("p", claims="c"))
+    assert (outcome(engine), engine.decoder.warnings) == ("n1", [])
+
+
+def test_a_taint_rule_may_select_all_devices(tmp_path):
+    spec = {"deviceSelector": {"all": True}, "taint": {"key": "repair", "effect": "NoSchedule"}}
+    rule = manifest("resource.k8s.io/v1", "DeviceTaintRule", "r") | {"spec": spec}
+    engine = read(tmp_path, *BASE, gpus("n1", 0), rule, claim("c"), pod("p", claims="c"))
+    engine.run()
+    assert (engine.bindings, engine.decoder.warnings) == ({}, [])
 
 
 def test_the_order_of_a_file_does_not_matter(tmp_path):

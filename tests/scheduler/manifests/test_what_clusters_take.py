@@ -53,6 +53,27 @@ def test_an_odd_object_is_a_warning_in_a_dump_and_an_error_in_a_file(manifest):
         Engine().apply({**manifest, "metadata": {"name": "x"}})
 
 
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize(
+    "fields, cpus",
+    [
+        ({}, 1 + 1),
+        ({"executor": {"instances": 3}}, 1 + 3),
+        ({"executor": {"cores": 4, "coreRequest": "2"}}, 1 + 2),
+        ({"driver": {"cores": 4, "coreRequest": "2"}}, 4 + 1),
+        ({"sparkConf": {"spark.executor.instances": "5"}}, 1 + 2),
+        ({"sparkConf": {"spark.dynamicAllocation.enabled": "true"}}, 1 + 2),
+        ({"dynamicAllocation": {"enabled": True, "initialExecutors": 4, "minExecutors": 3}}, 1 + 4),
+        ({"dynamicAllocation": {"enabled": True}, "sparkConf": {"spark.executor.instances": "5"}}, 1),
+    ],
+)
+def test_spark_reserves_what_its_operator_counts(fields, cpus):
+    spec = {"type": "Scala", "batchScheduler": "volcano", "driver": {}, "executor": {}, **fields}
+    manifest = {**served("SparkApplication", spec, "sparkoperator.k8s.io/v1beta2"), "metadata": {"name": "x"}}
+    group, *_ = Decoder().decode(manifest)
+    assert group.min_resources["cpu"] == cpus * 10**9
+
+
 def test_spark_requests_its_overhead_and_reserves_its_cores():
     spec = {
         "type": "Python",

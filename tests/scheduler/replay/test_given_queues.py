@@ -73,7 +73,8 @@ def test_jobs_without_their_local_queue_keep_their_row_and_get_a_warning(form):
     ]
     run = replay_trace(**history(form), policy="kueue", queues=[*moved, local_queue("other", "lab", "lab")])
     assert waits(run) == ALL_START | {"audio/main": None}
-    cause = "its namespace has no LocalQueue main; add that LocalQueue to namespace audio"
+    cause = "its namespace has no LocalQueue main (that name exists in namespaces maps, other); "
+    cause += "add that LocalQueue to namespace audio"
     assert f"1 job of queue audio/main can never start: {cause}" in warnings(run)
 
 

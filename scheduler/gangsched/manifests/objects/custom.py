@@ -49,7 +49,9 @@ def read_referenced(kind: CustomKind, context: Context, manifest: Raw, meta: Met
     text = json.dumps(obj.manifest, default=str, skipkeys=True)
     context.facts.setdefault(REFERENCED, {})[f"{kind.kind}/{meta.namespace}/{meta.name}"] = text
     declared = context.kinds.custom.get(kind.kind)
-    return read_custom_object(declared, context, manifest, meta) if declared is not None and declared == kind else None
+    if declared is None or declared.api_version != manifest["apiVersion"]:
+        return None
+    return read_custom_object(declared, context, manifest, meta)
 
 
 def find_referenced(context: Context, kind: str, namespace: str, name: str) -> Raw | None:

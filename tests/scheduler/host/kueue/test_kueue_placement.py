@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, make_node
 from tests.kueue_manifests import (
     BLOCK,
     GPU,
@@ -296,6 +296,14 @@ NOTHING = "pods request nothing, so they get no flavor with a Topology"
         ([job_set("j", work=(1, template()), idle=(1, IDLE))], f"its idle {NOTHING}"),
         (
             [placing_flavor("b"), *queue("q", {"b": 8}), in_rack("j", 1)],
+            "flavor b needs the label pool=b, which no node that is Ready and not cordoned has",
+        ),
+        (
+            [topology(["zone", "row", RACK]), in_rack("j", 1)],
+            "flavor a needs the labels zone, row, which no node that is Ready and not cordoned has",
+        ),
+        (
+            [make_node("bare").label("pool", "b").obj(), placing_flavor("b"), *queue("q", {"b": 8}), in_rack("j", 1)],
             "no node that is Ready and not cordoned has the nodeLabels of flavor b and the labels "
             f"{BLOCK}, {RACK}, {HOST}",
         ),

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gangsched import engine_at, make_node, replay_trace, to_manifest
+from gangsched import Engine, engine_at, make_node, replay_trace, to_manifest
 from gangsched.documents.errors import describe
 from gangsched.manifests import Decoder, InputError
 from gangsched.traces.cluster.nodes import named_nodes, nodes_of, read_nodes
@@ -39,12 +39,28 @@ def test_a_shape_sets_labels() -> None:
     assert node.allocatable.scalars == {"nvidia.com/gpu": 8, "example.com/fpga": 2}
     assert node.labels == {
         "kubernetes.io/hostname": "node-2",
+        "kubernetes.io/os": "linux",
+        "kubernetes.io/arch": "amd64",
         "gpu.product": "H100",
         "nvidia.com/gpu.product": "H100",
         "example.com/pool": "train",
         "example.com/count": "8",
         "rack": "rack-2",
     }
+
+
+def test_a_selector_for_the_usual_platform_matches_unless_the_shape_or_table_names_another(tmp_path):
+    table = tmp_path / "nodes.csv"
+    table.write_text("name,gpus,kubernetes.io/arch\nusual,8,\narm,8,arm64\n")
+    platform = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
+    spec = {"nodeSelector": platform, "containers": [{"name": "c", "image": "i"}]}
+    template = {"metadata": {"labels": {"app": "a"}}, "spec": spec}
+    daemons = {"selector": {"matchLabels": {"app": "a"}}, "template": template}
+    engine = Engine()
+    engine.apply(named_nodes([str(table), "1x8gpu", "1x8gpu,kubernetes.io/os=windows"], Decoder()))
+    engine.apply({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "a"}, "spec": daemons})
+    engine.run()
+    assert sorted(pod.node_name for pod in engine.cluster.pods.values()) == ["node-1", "usual"]
 
 
 def test_a_shape_of_labels_alone_has_the_default_resources() -> None:

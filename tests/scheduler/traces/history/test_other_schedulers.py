@@ -27,6 +27,8 @@ def test_sinfo_gives_each_node_once(tmp_path, form):
     assert amounts == {"c09": [8000, 2**30, 0], "c10": [8000, 2**30, 0], "g-1": [4000, 2**31, 2]}
     assert nodes[2].labels == {
         "kubernetes.io/hostname": "g-1",
+        "kubernetes.io/os": "linux",
+        "kubernetes.io/arch": "amd64",
         "nvidia.com/gpu.product": "a100",
         "partition.gangsched.dev/all": "true",
         "partition.gangsched.dev/gpu": "true",

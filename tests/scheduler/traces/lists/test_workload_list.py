@@ -188,7 +188,8 @@ def test_a_job_finds_only_a_local_queue_of_its_own_namespace(saved, namespace, w
     items = [kueue.node(), workload("a", 0, 0, 60, namespace=namespace)]
     run = replay_trace(saved(items), policy="kueue", queues=queues, quiet=True)
     assert [(job["queue"], job["wait"]) for job in run.jobs] == [("x", wait)]
-    assert (f"has no LocalQueue x; add that LocalQueue to namespace {namespace}" in warnings(run)) == (wait is None)
+    refusal = "has no LocalQueue x (that name exists in namespace one)"
+    assert (f"{refusal}; add that LocalQueue to namespace {namespace}" in warnings(run)) == (wait is None)
 
 
 @pytest.mark.parametrize(("spec", "wait"), [({}, 90), ({"priorityClassName": "high"}, 0)])
