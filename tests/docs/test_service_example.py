@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from gangsched import Bind
 from tests.docs.pages import ROOT
 
 
@@ -14,9 +15,13 @@ def example():
     return SimpleNamespace(**runpy.run_path(str(ROOT / "examples" / "service.py")))
 
 
+class Crash(Exception):
+    """The service's process dies."""
+
+
 @pytest.fixture
-def start(example):
-    db = sqlite3.connect(":memory:")
+def start(example, tmp_path):
+    db = sqlite3.connect(tmp_path / "service.db")
     db.executescript(example.TABLES)
 
     def start_service(machines=2, policy="drf", **refusals):
@@ -26,6 +31,25 @@ def start(example):
 
     yield start_service
     db.close()
+
+
+@pytest.fixture
+def restart(example, tmp_path):
+    """Start a service on a new connection, which sees only what its predecessor has committed."""
+    connections = []
+
+    def restart_service(service, policy="drf"):
+        service.db.close()
+        connections.append(sqlite3.connect(tmp_path / "service.db"))
+        return example.Service(connections[-1], policy, service.agents)
+
+    yield restart_service
+    for connection in connections:
+        connection.close()
+
+
+def crash(*_arguments):
+    raise Crash
 
 
 def submit(service, job, size, priority=0, seconds=100):
@@ -45,15 +69,58 @@ def test_the_example_as_printed(example, capsys):
 
 
 @pytest.mark.parametrize("policy", ["kube", "fifo", "drf"])
-def test_after_a_restart_the_gang_that_is_bound_in_part_goes_first(example, start, capsys, policy):
+def test_after_a_restart_the_gang_that_is_bound_in_part_goes_first(start, restart, capsys, policy):
     service = start(policy=policy)
     submit(service, "train", 2)
     while not service.is_bound_in_part("train"):
         service.run_once()
     submit(service, "newer", 1)
     service.db.execute("update jobs set submitted = -1 where name = 'newer'")  # so that each policy prefers it
-    restarted = example.Service(service.db, policy, service.agents)
-    assert story(restarted, capsys)[:2] == ["2 s train runs", "102 s train ends"]
+    service.db.commit()
+    assert story(restart(service, policy), capsys)[:2] == ["2 s train runs", "102 s train ends"]
+
+
+def test_a_crash_after_a_task_was_allowed_to_run_does_not_start_it_again(start, restart, capsys):
+    service = start(machines=1)
+    submit(service, "train", 1)
+
+    def answer_and_crash(service, bind):
+        type(service.agents).answer(service.agents, service, bind)
+        raise Crash
+
+    service.agents.answer = answer_and_crash
+    with pytest.raises(Crash):
+        story(service, capsys)
+    del service.agents.answer
+    assert story(restart(service), capsys) == ["1 s train runs", "101 s train ends"]
+
+
+def test_an_agent_that_missed_the_reply_gets_the_same_one_after_a_restart(start, restart):
+    service = start()
+    submit(service, "train", 2)
+    confirmed, still_open = [each for each in service.core.step().decisions if isinstance(each, Bind)]
+    service.carry_out([confirmed, still_open])
+    assert service.started(confirmed, "")
+    service = restart(service)
+    assert (service.started(confirmed, ""), service.started(still_open, "")) == (True, False)
+
+
+def test_a_crash_before_the_agent_hears_of_an_eviction_still_stops_the_victim(start, restart, capsys):
+    service = start(machines=1)
+    submit(service, "train", 1)
+    service.agents.send(5, lambda service: submit(service, "urgent", 1, priority=10, seconds=5))
+    service.agents.stop = crash
+    with pytest.raises(Crash):
+        story(service, capsys)
+    del service.agents.stop
+    assert story(restart(service), capsys)[:3] == ["1 s train runs", "5 s train-0 is evicted", "16 s urgent runs"]
+
+
+def test_a_crash_after_a_message_keeps_its_effect(start, restart):
+    service = start()
+    service.agents.send(1, lambda service: submit(service, "train", 1))
+    service.run_once()
+    assert restart(service).core.pod("default/train-0") is not None
 
 
 def test_a_job_that_is_cancelled_while_it_runs_does_not_end_again(start, capsys):
