@@ -39,6 +39,10 @@ class CordonTaints:
         self.forget(node.name)
         return node
 
+    def take_over(self, name: str) -> None:
+        """Lift the taint with the next update that leaves the node uncordoned, although another controller added it."""
+        self._remember(name)
+
     def without_own_taint(self, node: Node) -> Node:
         """Return the node as its owner has stated it."""
         if node.name not in self._context.facts.get(_TAINTED, ()):

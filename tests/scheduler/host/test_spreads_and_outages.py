@@ -1,11 +1,13 @@
 """What a cordon and an outage do to a hard topology spread. The bindings are those of Kubernetes 1.34."""
 
+import pickle
 from collections import Counter
+from copy import deepcopy
 
 import pytest
 from attrs import evolve
 
-from gangsched import Engine, engine_at, to_manifest
+from gangsched import Bind, Engine, Scheduler, engine_at, make_node, make_pod, replay_trace, to_manifest
 from gangsched.whatif import changes
 from gangsched_framework.cordons import CORDON
 from gangsched_framework.pod_spec import PodSpec
@@ -95,6 +97,53 @@ def test_a_cordoned_node_of_one_engine_opens_in_another(route, way, tmp_path):
         assert node_b(other).taints == (CORDON,)
     other.apply({"object": opened, "written": to_manifest(opened), "edit": edit("b")}[way])
     assert (node_b(other).unschedulable, node_b(other).taints) == (False, ())
+
+
+COPIES = {
+    "same": node_b,
+    "deep copy": lambda engine: deepcopy(node_b(engine)),
+    "pickled node": lambda engine: pickle.loads(pickle.dumps(node_b(engine))),
+    "pickled engine": lambda engine: node_b(pickle.loads(pickle.dumps(engine))),
+}
+
+
+@pytest.mark.parametrize("way", COPIES)
+def test_a_node_that_a_program_uncordons_opens_without_an_engine(way):
+    engine = running()
+    engine.drain("b")
+    opened = evolve(COPIES[way](engine), unschedulable=False)
+    assert opened.taints == ()
+
+    core = Scheduler.from_config(engine.config)
+    core.add(opened)
+    core.add(make_pod("p").obj())
+    assert [each.node for each in core.step().decisions if isinstance(each, Bind)] == ["b"]
+    replay = replay_trace([{"submit": 0, "duration": 100, "gpus": 1}], [opened], policy="fifo", quiet=True)
+    assert (replay.summary["path"], replay.whole_jobs[0]["wait"]) == ("job-level", 0)
+
+
+def test_an_equal_taint_of_the_owner_outlasts_a_copy_and_a_cordon():
+    own = make_node("b").taint(CORDON.key).unschedulable().obj()
+    assert evolve(pickle.loads(pickle.dumps(own)), unschedulable=False).taints == (CORDON,)
+
+
+@pytest.mark.parametrize("way", ["copy", "object"])
+def test_uncordoning_a_dumped_node_lifts_the_taint_of_its_node_controller(way):
+    taints = [{"key": "team", "effect": "PreferNoSchedule"}, {"key": CORDON.key, "effect": "NoSchedule"}]
+    engine = running([dumped(node("b", unschedulable=True, taints=taints))])
+    if way == "copy":
+        changes.add(engine, [dumped(node("b", unschedulable=False, taints=taints))], finished=None)
+    else:
+        engine.apply(evolve(node_b(engine), unschedulable=False))
+    engine.run()
+    assert ([taint.key for taint in node_b(engine).taints], len(engine.bindings)) == (["team"], 4)
+
+
+def test_a_watch_shows_by_itself_when_the_taint_of_a_cordon_goes():
+    taints = [{"key": CORDON.key, "effect": "NoSchedule"}]
+    engine = running([dumped(node("b", unschedulable=True, taints=taints))])
+    engine.apply({"type": "MODIFIED", "object": dumped(node("b", taints=taints))})
+    assert node_b(engine).taints == (CORDON,)
 
 
 def test_a_cordons_taint_that_the_node_came_with_is_written_out(tmp_path):
