@@ -1,9 +1,6 @@
 """A long-lived engine keeps no entry for an object that its user has deleted."""
 
-import gc
-from collections import Counter, deque
 from datetime import timedelta
-from types import FunctionType, ModuleType
 
 import pytest
 
@@ -14,6 +11,7 @@ from gangsched_framework.objects import QUEUE_NAME
 from gangsched_framework.testing import make_pod, make_pod_group
 from tests import kueue_manifests as kueue
 from tests.budget import first
+from tests.reachable import entries
 from tests.scheduler.host.running import HIGH, app, lasting
 from tests.scheduler.replay.noted import replayed
 from tests.scheduler.replay.traces import add, composite, delete, group
@@ -26,32 +24,6 @@ BOUNDED = {
 """Caches by the shape of a pod, each with a limit of its own."""
 RESULTS = {"Host.evicted", "PastUse.records"}
 """``Engine.evicted`` promises every victim, and the policy ``fairshare`` ranks a queue's name by its past usage."""
-
-
-def parts_of(obj):
-    """What the object refers to, each with the name of its attribute or ''."""
-    if isinstance(obj, FunctionType):
-        return [("", cell) for cell in obj.__closure__ or ()]
-    if isinstance(obj, dict):
-        return [("", part) for item in obj.items() for part in item]
-    slots = (name for cls in type(obj).__mro__ for name in getattr(cls, "__slots__", ()) if name[:2] != "__")
-    named = {**getattr(obj, "__dict__", {}), **{name: getattr(obj, name, None) for name in slots}}
-    return [*named.items()] or [("", part) for part in gc.get_referents(obj)]
-
-
-def entries(engine):
-    """How many items the containers hold that the engine can reach, by the attribute that leads to them."""
-    sizes, seen, todo = Counter(), {}, deque([("", engine)])
-    while todo:
-        path, obj = todo.popleft()
-        is_shared = isinstance(obj, str | int | type | ModuleType) or hasattr(obj, "cache_info")
-        if id(obj) in seen or is_shared or path in BOUNDED or path in RESULTS:
-            continue
-        seen[id(obj)] = obj
-        if isinstance(obj, dict | list | set | deque):
-            sizes[path] += len(obj)
-        todo += ((f"{type(obj).__name__}.{name}" if name else path, part) for name, part in parts_of(obj))
-    return sizes
 
 
 class Hold:
@@ -154,7 +126,7 @@ def test_nothing_grows_while_objects_come_and_go(name):
     scheduler = "volcano" if name == "volcano" else "default-scheduler"
     for n in range(4):
         live_one_round(engine, n, scheduler, queued_in_kueue if name == "kueue" else lambda _: [])
-        sizes.append(entries(engine))
+        sizes.append(entries(engine, without=BOUNDED | RESULTS))
     assert [path for path in sizes[3] if sizes[0][path] < sizes[1][path] < sizes[2][path] < sizes[3][path]] == []
 
 
