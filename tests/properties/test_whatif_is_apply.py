@@ -13,6 +13,8 @@ from tests.properties.any_job import PRIORITIES, WORKLOADS, AnyJob
 from tests.scheduler.why.manifests import GPU, job, node, priority_class, queue, template, with_meta
 
 KINDS = [*WORKLOADS, "gang Job", "tree"]
+NEVER_SCALED, KEEP_THEIR_COUNT = ("JobSet", "TrainJob", "SparkApplication"), ("RayJob", "RayService")
+"""An engine scales these kinds, but a cluster and ``whatif`` do not."""
 SETTINGS = ["kube", "volcano", "kueue"]
 EFFECTS = ("starts", "evicted", "spared", "displaced", "waiting", "deleted")
 
@@ -75,11 +77,12 @@ def test_an_update_in_whatif_gives_the_pod_counts_of_apply(kind, setting, seed):
         change = manifests(kind, setting, new_size)
         answer = engine.whatif(add=change).document()
         is_submitted_again = any("submitted again" in line for line in answer["notModelled"])
-        assert is_submitted_again == (new_size == size and not is_service)
+        assert is_submitted_again == (not is_service if new_size == size else kind in NEVER_SCALED)
         if is_submitted_again:
             continue
         fork = engine.fork()
-        fork.apply(change)
+        if kind not in KEEP_THEIR_COUNT:
+            fork.apply(change)
         fork.run()
         foretold = bound_by_job(engine) | {row["job"]: row["bound"] for key in EFFECTS for row in answer[key]}
         assert {name: count for name, count in foretold.items() if count} == bound_by_job(fork)

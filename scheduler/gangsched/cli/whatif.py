@@ -30,8 +30,8 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
     "--add",
     multiple=True,
     metavar="FILE",
-    help="Create or update these objects, as kubectl apply does. A workload with a new pod template, and a job that "
-    "keeps its size or has finished, are submitted again.",
+    help="Create or update these objects, as kubectl apply does. A workload with a new pod template is submitted "
+    "again. So is a job that keeps its size, has finished, or cannot be scaled in place.",
 )
 @click.option(
     "--add-nodes",
@@ -53,7 +53,11 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
     help="Exit with 1 if the change evicts a job, ends one permanently, or leaves one unable ever to start. Each "
     "check also fails if the change makes a queue invalid.",
 )
-@click.option("-n", "--namespace", help="The namespace of the objects that --delete names.")
+@click.option(
+    "-n",
+    "--namespace",
+    help="The namespace of the objects of --add, --delete and --fit that name none. It does not apply to -f.",
+)
 @click.option("-o", "--output", type=Words(("table", "json", "yaml", "markdown")), default="table", show_default=True)
 @reporting_refused_queues
 @calm_collector()
@@ -87,6 +91,7 @@ def whatif(
         has_other_config=bool(with_config),
         fit=() if workload is None else (workload,),
         fail_on=fail_on,
+        namespace=options.namespace,
     )
     if not trial.has_changes and not trial.fit:
         raise click.UsageError(
@@ -95,7 +100,7 @@ def whatif(
     warnings = HeldWarnings(output)
     unchanged, changed, finished = _engines(options, with_config, warnings, more_pods=bool(add or workload))
     # The namespace may come from the kubeconfig, so it is known only once the input has been read.
-    result = run_trial(evolve(trial, namespace=options.namespace), unchanged, changed, finished)
+    result = run_trial(evolve(trial, context_namespace=options.namespace), unchanged, changed, finished)
     warnings.add(changed, result.warnings)
     if output in ("json", "yaml"):
         print_document(result.document(), output)

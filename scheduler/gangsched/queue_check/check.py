@@ -46,6 +46,9 @@ def check_queues(
     problems = [each for each in _of_one_side(after, nodes) if _identity(each) not in known]
     problems += kueue_references.new_problems(before, after)
     problems += kueue_objects.of_edits(before, after)
+    # A change to a cluster may have any kind. Among the files of a replay's queues, another kind is always a doubt.
+    is_about_queues = kept is None or before.has_queues or after.has_queues
+    problems += (each for each in unread.of_skipped_objects(before, after) if is_about_queues or each.kind != "doubt")
     problems += unread.problems(before, after)
     problems += small_quotas.doubts(before, after)
     problems += renames.doubts(before, after)

@@ -132,7 +132,9 @@ def test_uncordoning_a_dumped_node_lifts_the_taint_of_its_node_controller(way):
     taints = [{"key": "team", "effect": "PreferNoSchedule"}, {"key": CORDON.key, "effect": "NoSchedule"}]
     engine = running([dumped(node("b", unschedulable=True, taints=taints))])
     if way == "copy":
-        changes.add(engine, [dumped(node("b", unschedulable=False, taints=taints))], finished=None)
+        changes.add(
+            engine, [dumped(node("b", unschedulable=False, taints=taints))], finished=None, unchanged=engine.fork()
+        )
     else:
         engine.apply(evolve(node_b(engine), unschedulable=False))
     engine.run()
@@ -165,7 +167,7 @@ def test_a_node_that_a_server_reports_stays_as_it_is_but_a_copy_in_whatif_gets_t
     trial = engine.fork()
     engine.apply({"type": "MODIFIED", "object": cordoned})
     assert node_b(engine).taints == ()
-    changes.add(trial, [cordoned], finished=None)
+    changes.add(trial, [cordoned], finished=None, unchanged=trial.fork())
     assert node_b(trial).taints == (CORDON,)
 
 

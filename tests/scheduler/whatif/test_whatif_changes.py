@@ -6,7 +6,7 @@ from gangsched.whatif import changes
 from tests import dump_manifests as dump
 from tests import kueue_manifests as kueue
 from tests.scheduler.cli.whatif_answers import document, whatif
-from tests.scheduler.why.manifests import GPU, as_list, dumped, loaded, node, obj, owned_by, pod, template
+from tests.scheduler.why.manifests import GPU, as_list, dumped, loaded, node, obj, owned_by, pod, queue, template
 from tests.scheduler.why.situations import running_on
 
 TEAM = [{"key": "team", "effect": "NoSchedule"}]
@@ -127,9 +127,16 @@ def test_only_a_new_taint_evicts_and_only_the_pods_that_a_drain_would(tmp_path, 
 )
 def test_only_the_unread_kinds_of_the_change_are_named(tmp_path, new, caveat):
     cluster = [node("a"), running_on("p"), obj("v1", "ServiceAccount", "old")]
-    result = document(tmp_path, cluster, "--add", [new])
+    assert document(tmp_path, cluster, "--add", [new]) == {"not_judged": [caveat]}
+    result = document(tmp_path, [*cluster, queue("q")], "--add", [new])
     [doubt] = result.pop("queueCheck")["doubts"]
     assert (result, doubt["object"].partition("/")[0]) == ({"not_judged": [caveat]}, new["kind"])
+
+
+def test_a_first_queue_of_a_mistyped_kind_is_refused(tmp_path):
+    mistyped = queue("q") | {"kind": "Qeueu"}
+    (failure,) = document(tmp_path, [node("a")], "--add", [mistyped])["queueCheck"]["failures"]
+    assert "did you mean Queue" in failure["message"]
 
 
 @pytest.mark.parametrize(

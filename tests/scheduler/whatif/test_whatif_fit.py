@@ -6,7 +6,7 @@ import pytest
 
 from tests import kueue_manifests as kueue
 from tests.scheduler.cli.whatif_answers import document, lines, whatif
-from tests.scheduler.why.manifests import dumped, job, node, obj, pod, priority_class, queue, template, vcjob
+from tests.scheduler.why.manifests import dumped, job, node, obj, pod, priority_class, queue, template, vcjob, with_meta
 from tests.scheduler.why.situations import HOST, REQUIRED, app, plain, running_on
 
 
@@ -153,3 +153,60 @@ def test_the_items_of_a_typed_list_are_copied(tmp_path):
 @pytest.mark.parametrize("name", ["p", "p-c0-0", "a-name-that-is-too-long-to-be-kept-in-a-copy"])
 def test_the_answer_names_a_pod_as_its_manifest_does(tmp_path, name):
     assert document(tmp_path, [node("a")], "--fit", [pod(name, 9)])["fit"]["summary"].startswith(f"pod {name} needs")
+
+
+def test_the_copies_share_a_claim_of_the_cluster_that_has_the_workloads_name(tmp_path):
+    disks = obj(
+        "storage.k8s.io/v1", "StorageClass", "disks", provisioner="x.io/d", volumeBindingMode="WaitForFirstConsumer"
+    )
+    spec = {"accessModes": ["ReadWriteMany"], "storageClassName": "disks", "resources": {"requests": {"storage": 1}}}
+    cluster = [node("a"), disks, obj("v1", "PersistentVolumeClaim", "models", spec=spec)]
+    mine = app("Deployment", "models", gpus=2, replicas=1)
+    mine["spec"]["template"]["spec"]["volumes"] = [{"name": "v", "persistentVolumeClaim": {"claimName": "models"}}]
+    assert copies(tmp_path, cluster, mine) == (4, 1, "capacity")
+
+
+def kept_apart(name, replicas=1, selected="a", rule="required anti-affinity"):
+    """A Deployment whose pods have the label ``app: a``."""
+    web = with_meta(app("Deployment", "a", gpus=2, replicas=replicas), name=name)
+    term = {"labelSelector": {"matchLabels": {"app": selected}}, "topologyKey": HOST}
+    if rule == "topology spread":
+        fields = {"topologySpreadConstraints": [term | {"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]}
+    else:
+        fields = {"affinity": {"podAntiAffinity": {REQUIRED: [term]}}}
+    web["spec"]["template"]["spec"] |= fields
+    return web
+
+
+@pytest.mark.parametrize("rule", ["required anti-affinity", "topology spread"])
+@pytest.mark.parametrize(
+    ("name", "opening"),
+    [("a", "each copy gets its own labels, so its"), ("chart", "the copies share their labels, so their")],
+)
+def test_the_answer_says_whether_copies_that_keep_apart_share_their_labels(tmp_path, name, opening, rule):
+    (caveat,) = document(tmp_path, [node("a"), node("b")], "--fit", [kept_apart(name, rule=rule)])["not_judged"]
+    assert caveat.startswith(f"{opening} {rule} counts")
+
+
+def test_more_replicas_keep_apart_where_copies_do_not(tmp_path):
+    cluster = [node("a"), node("b"), kept_apart("a")]
+    assert copies(tmp_path, cluster, kept_apart("a"))[0] == 7
+    assert document(tmp_path, cluster, "--add", [kept_apart("a", replicas=8)])["starts"][0]["bound"] == 2
+
+
+def test_a_rule_about_other_pods_draws_no_word_on_labels(tmp_path):
+    assert "not_judged" not in document(tmp_path, [node("a")], "--fit", [kept_apart("a", selected="db")])
+
+
+def test_a_copy_from_the_cluster_is_not_said_to_be_skipped(tmp_path):
+    result = whatif(tmp_path, [node("a")], "--fit", [dumped(plain(size=2, each=template(2)), active=2)])
+    assert (result.stderr, "skipped" in result.stdout, result.stdout[:12]) == ("", False, "2 copies fit")
+
+
+def test_a_budget_is_checked_but_not_copied(tmp_path):
+    def budget(**spec):
+        return obj("policy/v1", "PodDisruptionBudget", "a", spec={"selector": {"matchLabels": {"app": "a"}}, **spec})
+
+    result = whatif(tmp_path, [node("a")], "--fit", [kept_apart("chart"), budget(minAvailable=1)])
+    assert (result.stderr, result.stdout[:12]) == ("", "4 copies fit")  # the label follows the budget's name
+    assert whatif(tmp_path, [node("a")], "--fit", [kept_apart("chart"), budget(minAvailable=-1)]).exit_code == 2
