@@ -2,7 +2,8 @@
 
     python -m benchmarks.replays.trace_shapes [SHAPE...]
 
-Each shape runs at a tenth of its size and at its full size. The last column says how many times the CPU time grew.
+Every replay of a trace takes the engine. Each shape runs at a tenth of its size and at its full size.
+The last column says how many times the CPU time grew.
 """
 
 from __future__ import annotations
@@ -176,7 +177,7 @@ def _replayed(lines: Iterator[Manifest], **options: Any) -> float:
         path = Path(folder, "trace.jsonl")
         path.write_text("".join(json.dumps(line) + "\n" for line in lines))
         start = process_time()
-        replay_trace(path, quiet=True, **options)
+        replay_trace(path, quiet=True, full_engine=True, **options)
         return process_time() - start
 
 
