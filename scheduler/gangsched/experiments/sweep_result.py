@@ -25,11 +25,12 @@ from gangsched.experiments.judging.outcome import Outcome
 from gangsched.experiments.report.page import check_report, require_charts, sweep_page
 from gangsched.experiments.text import cheapest_text
 from gangsched.experiments.text.effect_text import advice, change_text, evidence_text
+from gangsched.experiments.text.gains import gains_of
 from gangsched.experiments.text.opening import verdict_on_times
 from gangsched.experiments.text.prices import Prices
 from gangsched.experiments.text.sweep_prices import Columns, columns_of
 from gangsched.experiments.text.tables import Cells, Missed
-from gangsched.experiments.text.unserved import ONLY_SERVED
+from gangsched.experiments.text.unserved import what_times_cover
 from gangsched.experiments.text.views import markdown_table, not_judged_markdown, not_judged_text
 from gangsched.experiments.text.wording import as_sentence
 from gangsched.replay.options import File
@@ -286,7 +287,8 @@ class Sweep(ShownAsText):
         cells = {(setting_of(row), row["metric"]): row for row in self.table}
         of_prices: Columns = {}
         for prices in self._priced[:_MOST_PRICES]:
-            named = [each for each in prices.named(1) if each.value is not None or each.metric not in headlines]
+            named = [*prices.named(1), *gains_of(prices, 1)]
+            named = [each for each in named if each.value is not None or each.metric not in headlines]
             of_prices |= columns_of(named, prices.outcome)
         lines = [[*map(str.upper, axes), "RUNS", *headlines.values(), *of_prices.values()]]
         for setting, run in {setting_of(run): run for run in self.runs}.items():
@@ -355,7 +357,8 @@ class Sweep(ShownAsText):
         outcomes = [each for each in self._comparisons.values() if each.coverage.only_served]
         if not outcomes:
             return []
-        sentences = [f"Some jobs are unserved both in a setting and in its baseline, so {ONLY_SERVED}."]
+        covered = what_times_cover(outcomes[0].coverage)
+        sentences = [f"Some jobs are unserved both in a setting and in its baseline, so {covered}."]
         if flattered := [f'"{each.names[1]}"' for each in outcomes if each.more_lost_jobs(1) > 0]:
             sentences.append(on_one_line(f"Fewer jobs are served under {listed(flattered)} than under the baseline."))
         return sentences
@@ -373,7 +376,8 @@ class Sweep(ShownAsText):
     @cached_property
     def _price_sentences(self) -> list[str]:
         """The verdict of ``compare`` on the first of those settings."""
-        sentences = [on_one_line(verdict_on_times(each.outcome, each)) for each in self._priced[:_MOST_PRICES]]
+        verdicts = (verdict_on_times(each.outcome, each, names_cost=False) for each in self._priced[:_MOST_PRICES])
+        sentences = list(map(on_one_line, verdicts))
         if hidden := len(self._priced[_MOST_PRICES:]):
             sentences.append(f"{counted(hidden, '[more setting has|more settings have]')} such losses.")
         return sentences

@@ -1,5 +1,6 @@
-"""Which jobs the times of a verdict cover: under ``until``, and beside a job that starts in no run."""
+"""Which jobs the times of a verdict cover: under ``until``, and beside cancelled or oversized jobs."""
 
+import json
 import re
 
 import pytest
@@ -186,3 +187,104 @@ def test_a_sweep_leaves_the_oversized_job_out_too_and_so_does_its_cache():
     assert (cached.reused, cached.text()) == (4, fresh.text())
     assert fresh.text().splitlines()[1].split()[:4] == plain.text().splitlines()[1].split()[:4]
     assert "the times cover only the jobs that each run serves" in " ".join(fresh.text().split())
+
+
+# --- jobs that are deleted while they wait ----------------------------------------------------------------------------
+
+
+def events(jobs, **deleted_at):
+    """An event trace with a pod for each job."""
+
+    def pod(name, duration, gpus):
+        container = {"name": "c", "image": "i", "resources": {"limits": {"nvidia.com/gpu": gpus}}}
+        metadata = {"name": name, "annotations": {"gangsched.dev/duration": f"{duration}s"}}
+        return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": [container]}}
+
+    lines = [{"t": each["submit"], "add": pod(each["name"], each["duration"], each["gpus"])} for each in jobs]
+    lines += [{"t": time, "delete": f"pod/{name}"} for name, time in deleted_at.items()]
+    return [{"gangsched_trace": 1}, *sorted(lines, key=lambda line: line["t"])]
+
+
+IMPATIENT = [*BURST, job("gone", 3, 5), job("ever", 3, 5000)]
+CANCELLED = dict(gone=500, ever=50)
+"""``gone`` has run by then under sjf, and still waits under fifo. ``ever`` starts in neither."""
+
+
+@pytest.mark.parametrize(
+    "policies, expected",
+    [
+        (["fifo", "sjf"], "sjf cuts the mean time queued against fifo, and 1 fewer job is deleted before it starts."),
+        (["sjf", "fifo"], "fifo raises the mean time queued against sjf, and 1 more job is deleted before it starts."),
+    ],
+)
+def test_a_cancelled_job_is_judged_by_its_wait_up_to_the_deletion(policies, expected):
+    result = compare(events(IMPATIENT, **CANCELLED), "1x4gpu", policies=policies, quiet=True)
+    assert verdict(result) == expected
+    before, after = (run["queued_mean"] for run in result.table)
+    assert change(result) == [f"{after / before - 1:+.0%}"]
+    text = " ".join(result.finding["sentences"])
+    assert "1 job is deleted before it starts (ever). The times count each wait up to the deletion." in text
+    assert "skews" not in text
+
+
+def test_a_job_that_a_lower_mean_starves_until_its_deletion_leads_the_losses():
+    result = compare(events(BURST, long=120), "1x4gpu", policies=["fifo", "sjf"], quiet=True)
+    assert "but 1 more job is deleted before it starts" in verdict(result).partition(". ")[0]
+
+
+def test_an_oversized_job_is_left_out_while_the_cancelled_ones_count():
+    options = dict(nodes="1x4gpu", policies=["fifo", "sjf"], quiet=True)
+    plain, skewed = (compare(events(IMPATIENT + more, **CANCELLED), **options) for more in ([], [HUGE]))
+    assert skewed.finding["sentences"][:2] == plain.finding["sentences"][:2]
+    covered = "1 job never starts (huge), so the times cover only the jobs that are served or deleted."
+    assert covered in " ".join(skewed.finding["sentences"])
+
+
+def test_a_sweep_s_cache_keeps_the_times_with_the_cancelled_jobs():
+    run = compare(events([*IMPATIENT, HUGE], **CANCELLED), "1x4gpu", policies=["fifo"], quiet=True).runs[0]
+    fresh = Figures.of(run, None, with_days=True)
+    assert fresh.whole.with_cancelled["jobs"] == len(IMPATIENT)
+    assert Figures.from_document(json.loads(json.dumps(fresh.document()))).whole == fresh.whole
+
+
+def test_goals_still_count_a_cancelled_job():
+    options = dict(policies=["sjf", "fifo"], require="queued_mean<=100x", quiet=True)
+    assert not compare(events(IMPATIENT, **CANCELLED), "1x4gpu", **options).goals_met
+
+
+# --- the size that a sweep rejects for such jobs alone ----------------------------------------------------------------
+
+SIZES = dict(nodes=["1x4gpu", "2x4gpu"], policies=["fifo"], price={"gpu": 1}, quiet=True)
+PAIR = [job("a", 0, 100), job("b", 10, 100)]
+
+
+def test_a_stopped_sweep_names_the_cheaper_size_and_its_advice_chooses_that_size():
+    stopped = sweep(PAIR, require="queued_max<=1h", until=50, **SIZES)
+    assert stopped.cheapest["nodes"] == "2x4gpu"
+    assert stopped.verdict[0].endswith(
+        "A cheaper setting within the limit is 1x4gpu: 24 a day. It misses only because 1 job still waits at the stop "
+        "(b). A job that still waits may start much later or never, so sweep again without --until."
+    )
+    assert sweep(PAIR, require="queued_max<=1h", **SIZES).cheapest["nodes"] == "1x4gpu"
+
+
+def test_a_sweep_without_a_winner_names_the_size_that_only_cancelled_jobs_miss():
+    trace = events([*PAIR, job("c", 20, 100)], c=30)
+    assert sweep({"t": trace}, require="queued_max<=1h", **SIZES).verdict == [
+        "No setting meets queued_max<=1h. The cheapest setting within the limit is 1x4gpu: 24 a day. "
+        "It misses only because 1 job is deleted before it starts (c)."
+    ]
+
+
+@pytest.mark.parametrize(
+    "jobs, options",
+    [
+        (PAIR, dict(require="queued_max<=30s", until=50)),
+        (PAIR, dict(require=["queued_max<=1h", "never_placed<=0"], until=50)),
+        ([job("a", 0, 10), job("wide", 20, 10, gpus=8)], dict(require="queued_max<=1h")),
+    ],
+)
+def test_a_sweep_offers_no_size_that_misses_a_limit_or_never_starts_a_job(jobs, options):
+    result = sweep(jobs, **options, **SIZES)
+    assert result.cheapest["nodes"] == "2x4gpu"
+    assert "1x4gpu" not in result.verdict[0]

@@ -30,9 +30,12 @@ def test_redone_work_turns_the_verdict():
     result = compared(by="queue")
     lines = lines_of(result.text())
     assert result.finding["metric"] == "delay_mean"
-    assert lines[0] == "In this one replay, drf+Reclaim raises the mean delay against drf."
-    assert lines[1].startswith("Delay is time queued, plus redone work, plus time below full size")
-    assert lines[5:12] == [
+    assert " ".join(lines[:2]) == (
+        "In this one replay, drf+Reclaim raises the mean delay against drf, "
+        'but the mean delay of queue "product" falls.'
+    )
+    assert lines[2].startswith("Delay is time queued, plus redone work, plus time below full size")
+    assert lines[6:13] == [
         "delay, mean 3 20m 1h 3m",
         "change +217%",
         "of which queued 20m 3m 20s",
@@ -67,7 +70,8 @@ def test_goals_keep_their_meaning_and_a_pass_names_the_delay_that_they_leave_out
     of_queued, of_delay = (compared(require=f"{time}_mean<=1h", by="queue") for time in ("queued", "delay"))
     assert (of_queued.goals_met, of_delay.goals_met) == (True, False)
     assert of_queued.finding["sentences"][0].endswith(
-        'the mean delay of queue "research" grows and the delay weighted by GPUs grows, which no goal limits.'
+        'the mean delay of queue "research" grows, which no goal limits. '
+        "Under drf+Reclaim, the delay weighted by GPUs grows."
     )
     assert "delay, mean 20m 1h 3m" in lines_of(of_queued.text())
 

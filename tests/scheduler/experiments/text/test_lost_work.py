@@ -61,8 +61,8 @@ def test_the_finding_and_the_short_table_show_lost_work_and_its_queue():
     result = compare(EVICTING, "2x8gpu", require="queued_p90<=1h", **CHANGE)
     verdict, _, loss = result.finding["sentences"][:3]
     assert verdict.endswith(
-        'jobs lose 304 more GPU hours of work, the mean delay of queue "lab" grows and the mean delay of jobs with '
-        "9-16 GPUs grows, which no goal limits."
+        'jobs lose 304 more GPU hours of work and the mean delay of queue "lab" grows, which no goal limits. '
+        "Under kube+on-release, the mean delay of jobs with 9-16 GPUs grows."
     )
     assert loss == (
         "Lost work goes from 0 GPU hours under fifo to 304 under kube+on-release; "
