@@ -87,6 +87,15 @@ def test_the_gain_comes_before_the_losses_if_the_mean_stays():
     )
 
 
+def test_runs_with_the_same_losses_share_a_sentence_and_the_gain_of_one_follows():
+    before = run(600, x=(9, 1000), y=(9, 200))
+    with_gain, without = (run(600, lost=2, x=(9, x), y=(9, 1200)) for x in (0, 1000))
+    assert verdict(before, with_gain, without) == (
+        "b and c leave the mean time queued about the same as under a, but jobs lose 2 more GPU hours of work and the "
+        'mean time queued of queue "y" grows. Under b, the mean time queued of queue "x" falls.'
+    )
+
+
 def test_with_resamples_an_unclear_gain_is_left_to_a_later_sentence():
     before, after, unlucky = (run(mean, x=(9, x), y=(9, 200)) for mean, x in ((600, 1000), (900, 100), (900, 2000)))
     clear = outcome(before, after, seeds=2)
