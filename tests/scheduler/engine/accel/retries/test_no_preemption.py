@@ -217,7 +217,7 @@ def test_a_nominee_that_starts_elsewhere_frees_room_only_for_the_jobs_behind_it(
     assert replay.summary["cycles"] < with_all_retries.summary["cycles"]
 
 
-# --- victims that change their queue ----------------------------------------------------------------------------------
+# --- victims that are edited ------------------------------------------------------------------------------------------
 
 
 def decided(core, kind):
@@ -250,6 +250,26 @@ def test_a_job_that_moves_into_a_full_queue_becomes_a_victim(mover, is_bound):
     core.delete(core.pod("default/ends-later"))
 
     assert {each.pod for each in decided(core, Evict)} == {bind.pod, "default/low"}
+
+
+@pytest.mark.parametrize("forks", [False, True])
+def test_a_priority_that_falls_during_a_binding_counts_from_the_next_release(forks):
+    running = pod("low", 0, 0).node("n0"), pod("ends", 0, 9).node("n0"), pod("ends-later", 0, 9).node("n0")
+    engine = cluster(node("n0"), *running, policy="fifo", plugins=["DefaultPreemption"])
+    core = engine.core
+    group, members = gang("falls", 1, 8, 9)
+    for each in built(group, members, pod("waits", 8, 5)):
+        core.add(each)
+    [bind] = decided(core, Bind)
+    core.delete(core.pod("default/ends"))
+    assert core.step() is None  # the retry is skipped
+
+    core.update(group.priority(0).obj())
+    core = engine.fork().core if forks else core
+
+    assert not decided(core, Evict)
+    core.delete(core.pod("default/ends-later"))
+    assert [each.pod for each in decided(core, Evict)] == [bind.pod]
 
 
 # --- costs ------------------------------------------------------------------------------------------------------------
