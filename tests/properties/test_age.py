@@ -240,6 +240,25 @@ def test_a_quota_on_gpus_adds_up_no_volume_claims():
     assert lines_beside(claims=2) == lines_beside(claims=40)
 
 
+def test_fairshare_sorts_no_deleted_queue_again():
+    engine = Engine(policy="fairshare")
+    engine.apply(NODES)
+
+    def run_projects(numbers):
+        for number in numbers:
+            queue = make_queue(f"q{number}").obj()
+            pod = make_pod(f"p{number}").in_queue(queue.name).requests(gpu=1).obj()
+            engine.apply(queue, pod)
+            engine.run_ready()
+            engine.advance(60)
+            engine.delete(pod, queue)
+
+    run_projects(range(3))
+    young = lines_of(lambda: run_projects(range(3, 6)))
+    run_projects(range(6, 60))
+    assert grown(young, lines_of(lambda: run_projects(range(60, 63))), slack=50) == {}
+
+
 def test_a_replay_follows_no_deleted_queue():
     def lines_for(projects):
         trace = [{"gangsched_trace": 1}, {"t": 0, "add": NODES[0]}]
