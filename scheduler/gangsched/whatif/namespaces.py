@@ -56,7 +56,8 @@ class Namespacing:
             return manifest
         stated = metadata.get("namespace")
         if stated not in (None, ""):
-            self._note_stated(key_of_manifest(manifest), stated)
+            prefix = "" if metadata.get("name") else str(metadata.get("generateName") or "")
+            self._note_stated(key_of_manifest(manifest) + prefix, stated)
             return manifest
         if self.namespace:
             DNS_LABEL.require(self.namespace, "namespace")  # the reader would blame the file

@@ -160,3 +160,9 @@ def test_a_finished_pod_that_is_being_deleted_is_not_missed_again(tmp_path):
 
     assert caveats() == ["the change deletes finished pods of Pipeline/default/w, whose controller may run them again"]
     assert caveats(**DELETING) is None
+
+
+def test_the_object_that_configures_kueue_on_openshift_is_no_misspelt_queue(tmp_path):
+    configuration = obj("kueue.openshift.io/v1", "Kueue", "cluster", spec={})
+    answer = document(tmp_path, [node("a"), queue("q")], "--add", [configuration])["queueCheck"]
+    assert (len(answer["doubts"]), answer.get("failures", [])) == (1, [])

@@ -122,3 +122,9 @@ def test_the_namespace_of_a_context_applies_and_disagrees_with_no_manifest(tmp_p
     monkeypatch.setattr(ClusterOptions, "load", load_from_context)
     answer = document(tmp_path, [node("n")], "--add", [pod("p", 1), *in_shop(pod("q", 1))])
     assert (rows(answer, "starts"), answer.get("not_judged")) == ([("pod/data/p", 1), ("pod/shop/q", 1)], None)
+
+
+def test_a_manifest_without_a_name_is_called_by_its_prefix(ask):
+    generated = pod("p") | {"metadata": {"generateName": "sample-", "namespace": "lab"}}
+    (caveat,) = ask([node("n")], add=[generated], namespace="shop")["not_judged"]
+    assert caveat.startswith("Pod/lab/sample-: the stated namespace counts")
