@@ -78,6 +78,12 @@ def test_a_taint_rule_may_select_all_devices(tmp_path):
     assert (engine.bindings, engine.decoder.warnings) == ({}, [])
 
 
+def test_a_taint_rule_that_denies_all_devices_does_not_taint_them_all(tmp_path):
+    spec = {"deviceSelector": {"all": False}, "taint": {"key": "repair", "effect": "NoSchedule"}}
+    with pytest.raises(InputError, match=r"spec\.deviceSelector\.all: found false"):
+        read(tmp_path, manifest("resource.k8s.io/v1", "DeviceTaintRule", "r") | {"spec": spec})
+
+
 def test_the_order_of_a_file_does_not_matter(tmp_path):
     engine = read(tmp_path, pod("p", pvcs="d"), pvc("d"), pv("v", "n1"), pv("w", "n3"), pvc("e", volumeName="v"), *BASE)
     assert (outcome(engine), engine.decoder.warnings) == ("n3", [])
