@@ -2,13 +2,16 @@
 
 import pytest
 
-from benchmarks import fair_sorts, large_job, priorities
+from benchmarks import fair_sorts, job_tables, large_job, priorities
 from benchmarks.performance_page import CASES, TABLES, command, markdown, pages_with, rewritten
+from benchmarks.replays import event_trace
+from gangsched import replay_trace
 from gangsched.bench.cases import find
+from tests.properties.test_job_level_events import as_file
 
 
 def test_the_page_has_a_place_for_every_table():
-    markers = fair_sorts.MARKER, large_job.MARKER, priorities.MARKER
+    markers = fair_sorts.MARKER, large_job.MARKER, priorities.MARKER, event_trace.MARKER
     names = ("host", *markers, *(table.__name__ for table in TABLES))
     parts = {name: f"new {name}" for name in names}
 
@@ -16,6 +19,12 @@ def test_the_page_has_a_place_for_every_table():
 
     assert all(f"\n\n{text}\n\n<!-- end -->" in page for text in parts.values())
     assert [case.name for case in find(list(CASES))] == list(CASES)
+
+
+def test_the_event_trace_that_the_page_times_takes_the_job_level_path(tmp_path):
+    file = as_file(event_trace.events_of(job_tables.philly(50)), tmp_path)
+
+    assert replay_trace(file, "64x8gpu", policy="drf", quiet=True).summary["path"] == "job-level"
 
 
 def test_only_the_marked_part_changes():
