@@ -268,6 +268,36 @@ def test_a_stopped_sweep_names_the_cheaper_size_and_its_advice_chooses_that_size
     assert sweep(PAIR, require="queued_max<=1h", **SIZES).cheapest["nodes"] == "1x4gpu"
 
 
+@pytest.mark.parametrize("small, wide", [(0, 3), (12, 6)])
+def test_a_sweep_offers_no_size_on_which_many_jobs_are_cancelled(small, wide):
+    jobs = [job(f"j{at}", 100 * at, 10, gpus=8 if at < wide else 1) for at in range(small + wide)]
+    trace = events(jobs, **{each["name"]: each["submit"] + 50 for each in jobs[:wide]})
+    result = sweep({"t": trace}, require="queued_max<=1h", **SIZES | {"nodes": ["1x4gpu", "1x8gpu"]})
+    assert result.cheapest["nodes"] == "1x8gpu"
+    assert "1x4gpu" not in " ".join(result.verdict)
+
+
+def test_one_job_that_waits_at_the_stop_hides_no_clear_gain():
+    jobs = []
+    for day in range(7):
+        start, batch, prod = day * DAY, dict(queue="batch", priority=0), dict(queue="prod", priority=100)
+        jobs += [
+            job(f"long{day}", start + 100, 14_400 + 50 * day, **batch),
+            job(f"a{day}", start + 10_800, 1800, **prod),
+        ]
+        jobs += [job(f"b{day}", start + 12_700, 600, **prod), job(f"late{day}", start + 12_800, 600, **batch)]
+    policies = ["fifo", "fifo+Priority+DefaultPreemption"]
+    result = compare(jobs, "1x4gpu", policies=policies, seeds=8, until=6.25 * DAY, quiet=True)
+    assert 'of queue "prod" clearly falls' in verdict(result)
+
+
+def test_among_many_runs_a_worse_one_keeps_its_count_of_cancelled_jobs():
+    jobs = [job("wide", 0, 10, gpus=8), job("small", 20, 10)]
+    policies = ["fifo", "sjf", "easy", "drf", "strict-fifo", "fifo+nodes=2x4gpu"]
+    result = compare(events(jobs, wide=5000), "1x8gpu", policies=policies, quiet=True)
+    assert "more jobs are deleted before they start" in verdict(result)
+
+
 def test_a_sweep_without_a_winner_names_the_size_that_only_cancelled_jobs_miss():
     trace = events([*PAIR, job("c", 20, 100)], c=30)
     assert sweep({"t": trace}, require="queued_max<=1h", **SIZES).verdict == [
