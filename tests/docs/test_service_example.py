@@ -116,6 +116,17 @@ def test_a_crash_before_the_agent_hears_of_an_eviction_still_stops_the_victim(st
     assert story(restart(service), capsys)[:3] == ["1 s train runs", "5 s train-0 is evicted", "16 s urgent runs"]
 
 
+def test_a_crash_between_two_victims_stops_their_gang_whole(start, restart, capsys):
+    service = start()
+    submit(service, "train", 2)
+    service.agents.send(5, lambda service: submit(service, "urgent", 1, priority=10))
+    service.agents.stop = crash
+    with pytest.raises(Crash):
+        story(service, capsys)
+    del service.agents.stop
+    assert restart(service).names("select name from tasks where stopping") == ["train-0", "train-1"]
+
+
 def test_a_crash_after_a_message_keeps_its_effect(start, restart):
     service = start()
     service.agents.send(1, lambda service: submit(service, "train", 1))
