@@ -240,6 +240,25 @@ def test_a_gang_that_only_gets_new_pods_keeps_its_reservation():
     assert list(engine.bindings) == ["default/a-0"]
 
 
+@pytest.mark.parametrize("forks", [False, True])
+@pytest.mark.parametrize("seconds", [0, 1])
+@pytest.mark.parametrize("deleted, first", [(slice(1, None), "a"), (slice(None), "b")], ids=["pods", "job"])
+def test_at_the_instant_of_its_arrival_a_gang_keeps_its_reservation_only_with_its_group(deleted, first, seconds, forks):
+    def gang(name):
+        return [make_pod_group(name).min_count(1).obj(), lone(f"{name}-0", 8).in_group(name).obj()]
+
+    engine = behind_a_running_job()
+    for name in "ab":
+        engine.apply(gang(name))
+        engine.run_ready()
+    engine.delete(gang("a")[deleted])
+    engine.apply(gang("a")[deleted])
+    engine = engine.fork() if forks else engine
+    engine.advance(seconds)
+    engine.run_until("61m")
+    assert list(engine.bindings) == [f"default/{first}-0"]
+
+
 def test_a_checkpoint_without_the_order_of_the_planned_jobs_keeps_their_reservations():
     engine = behind_a_running_job(lone("a", 8).obj(), lone("b", 8).obj())
     plugin = next(iter(engine.core.frameworks.values())).plugins["ConservativeBackfill"]
