@@ -198,6 +198,27 @@ def test_a_job_with_an_exclusive_topology_slows_no_later_one(monkeypatch):
     assert lines_of(lambda: run_jobs(range(60, 66))).total() < 1.1 * young
 
 
+def test_the_templates_of_waiting_gangs_do_not_count_as_ended(monkeypatch):
+    """Each attempt assumes some of a gang's pods, and so brings its template back after a new start."""
+    monkeypatch.undo()  # the real limits
+    engine = Engine()
+    engine.apply(NODES)
+    for name in (f"j{number}" for number in range(40)):
+        pods = (make_pod(f"{name}-{at}").in_group(name).requests(gpu=8) for at in range(3))  # a rack has room for two
+        engine.apply(make_pod_group(name).min_count(3).obj(), (with_a_rack_of_its_own(pod, name) for pod in pods))
+
+    def retry_all():
+        for change in (engine.apply, engine.delete):
+            change(make_pod("passing").obj())
+            engine.run_until(engine.now + 11 * SECOND)
+
+    retry_all()
+    retry_all()
+    lines = lines_of(retry_all)
+    assert lines["Templates._note"] > 0
+    assert lines["Templates._start_anew"] == 0
+
+
 def test_jobs_that_never_run_leave_no_templates():
     engine = Engine()
     engine.apply(NODES)
