@@ -8,6 +8,7 @@ from attrs import evolve
 from gangsched import GangschedError, make_composite_pod_group, make_node, make_pod, make_pod_group, replay_trace
 from gangsched.cli import progress
 from gangsched.host.api_server import ApiServer
+from gangsched.kinds import Gang, WorkloadKind, as_gang
 from gangsched.replay import run
 from gangsched.replay.job_level.events import allowed, reader
 from gangsched.traces.events import Manifest, TraceEvent, TraceHeader
@@ -124,6 +125,22 @@ def test_the_note_names_the_first_line_that_needs_the_engine(last, expected, rea
 )
 def test_the_options_and_the_cluster_have_reasons_too(events, options, expected, reason):
     assert reason(events, **options) == expected
+
+
+def test_an_incomplete_gang_is_named_by_its_own_line(reason):
+    assert reason(trace(GROUP.obj(), gang("next"))).endswith("minimum of pods or gangs in line 5")
+
+
+def test_a_job_whose_kind_a_user_has_replaced_takes_the_engine(reason):
+    class TwoPods(WorkloadKind):
+        api, kind = "batch/v1", "Job"
+
+        def expand(self, workload):
+            pods = workload.role("main", workload.spec["template"], 2, "spec", "template")
+            return as_gang(workload, pods, Gang(workload.name))
+
+    assert reason(trace(batch_job())) == ""
+    assert reason(trace(batch_job()), plugins=[TwoPods]) == "a Job of your own kind in line 5"
 
 
 def test_a_generator_takes_the_engine_and_the_same_list_does_not(reason):
