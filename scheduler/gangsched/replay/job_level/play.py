@@ -42,7 +42,7 @@ def play_table(
 ) -> Replay:
     cluster.fleet.match(cluster.possible)
     for node in cluster.possible:  # no node passes the API server
-        engine.api_server.warn_of_lost_node(node.name, node)
+        engine.api_server.nodes.warn_of_lost_node(node.name, node)
     for obj in cluster.present:
         engine.core.add(obj)
     arrivals = partial(arrivals_of_table, table, until_of(options))
