@@ -35,7 +35,6 @@ class FloatColumns:
         capacities: Sequence[array[int]] | None = None,
         times: int = 1,
     ) -> None:
-        self._table = table
         rows = len(table.names)
         whole = columns if capacities is None else capacities
         self._parts = [(at * rows, *pair) for at, pair in enumerate(zip(columns, whole, strict=True))]
