@@ -24,7 +24,7 @@ from pathlib import Path
 from time import process_time
 from typing import Any
 
-from gangsched import Engine, Host, Scheduler, make_node, make_pod, make_pod_group
+from gangsched import Bind, Engine, Scheduler, make_node, make_pod, make_pod_group
 
 LIVE_JOBS = 4
 PARTS = 4
@@ -67,7 +67,6 @@ def on_an_engine(objects_of: Callable[[int], list[Any]]) -> Life:
 
 def on_a_scheduler() -> Life:
     core = Scheduler.from_config(Engine(policy="drf").config)
-    host = Host(core)
     for node in NODES:
         core.add(node)
     live: deque[list[Any]] = deque()
@@ -80,7 +79,10 @@ def on_a_scheduler() -> Life:
             core.add(each)
         core.advance(10**10)
         while report := core.step():
-            host.carry_out(report.decisions)
+            for decision in report.decisions:
+                if isinstance(decision, Bind):
+                    core.bound(decision.pod, decision.uid)
+                    core.update(core.pod(decision.pod).bound_to(decision.node))
         assert all(pod.node_name for pod in core.world.pods.values())
         yield
 
