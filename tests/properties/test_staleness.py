@@ -136,8 +136,9 @@ class Story:
 
     def burst(self):
         for name in self.rng.sample(self.BURSTS, 2):
-            getattr(self, name)()
-        self.rng.choice((self.end_a_job, self.submit, self.submit))()
+            if len(self.running_pods()) >= 2:  # some bursts edit two of them
+                getattr(self, name)()
+        self.rng.choice((self.end_a_job, self.submit, self.submit) if self.running_pods() else (self.submit,))()
 
 
 def order_of(engine):
