@@ -260,6 +260,28 @@ def test_at_the_instant_of_its_arrival_a_gang_keeps_its_reservation_only_with_it
     assert list(engine.bindings) == [f"default/{first}-0"]
 
 
+@pytest.mark.parametrize("forks", [False, True])
+@pytest.mark.parametrize("is_tree", [False, True], ids=["a new minimum", "a new child"])
+def test_a_job_that_is_edited_at_the_instant_of_its_arrival_keeps_its_reservation(is_tree, forks):
+    def gang(size):
+        group = make_pod_group("a").min_count(size)
+        group = group.parent("tree") if is_tree else group
+        pods = [lone(f"a-{number}", 8 // size).in_group("a").obj() for number in range(size)]
+        return [group.obj(), *pods]
+
+    engine = behind_a_running_job()
+    if is_tree:
+        engine.apply(make_composite_pod_group("tree").min_group_count(1).obj())
+    for job in (gang(1), lone("b", 8).obj()):
+        engine.apply(job)
+        engine.run_ready()
+    engine.delete(gang(1) if is_tree else "pod/a-0")
+    engine.apply(gang(2))
+    engine = engine.fork() if forks else engine
+    engine.run_until("61m")
+    assert list(engine.bindings) == ["default/a-0", "default/a-1"]
+
+
 def test_a_checkpoint_without_the_order_of_the_planned_jobs_keeps_their_reservations():
     engine = behind_a_running_job(lone("a", 8).obj(), lone("b", 8).obj())
     plugin = next(iter(engine.core.frameworks.values())).plugins["ConservativeBackfill"]
