@@ -16,8 +16,9 @@ from gangsched import (
     make_queue,
     replay_trace,
 )
+from gangsched.engine.accel.retries import no_space
 from gangsched.engine.accel.retries.no_preemption import NoPreemption
-from gangsched.engine.accel.retries.space_for_priority import _TenantSums
+from gangsched.engine.accel.retries.space_for_priority import SpaceForPriority, _TenantSums
 from tests.properties.test_vain_preemptors import DURATION, RANKED, in_queue
 from tests.scheduler.engine.accel.retries.test_vain_retries import cycles_at_a_release
 
@@ -331,6 +332,34 @@ def test_nothing_is_kept_for_a_queue_whose_pods_have_ended(monkeypatch):
 
     sums, _, _ = reads[-1]
     assert list(sums._sums) == ["a"]
+
+
+@pytest.mark.parametrize(("waiting", "most_counted"), [(4, 0), (6, 3)])
+def test_the_priorities_of_ended_jobs_make_way_for_those_that_wait(waiting, most_counted, monkeypatch):
+    counted = set()
+
+    def new_space(handle, free_space, priority, **options):
+        counted.add(priority)
+        return SpaceForPriority(handle, free_space, priority, **options)
+
+    def release():
+        engine.delete("pod/low")
+        engine.apply(pod("low", 1, 0).node("n0").obj())
+        engine.run_ready()
+
+    monkeypatch.setattr(no_space, "_MAX_PRIORITIES", 4)
+    monkeypatch.setattr(no_space, "SpaceForPriority", new_space)
+    engine = cluster(node("n0"), pod("top", 4, 99), pod("low", 1, 0))
+    for priorities in (range(1, 5), range(5, 5 + waiting)):
+        jobs = [pod(f"job-{priority}", 6, priority).obj() for priority in priorities]
+        engine.apply(jobs)
+        for _ in range(3):
+            release()
+        assert counted.issuperset(priorities)
+        counted.clear()
+        release()
+        assert len(counted) <= most_counted
+        engine.delete(jobs)
 
 
 # --- Reclaim ----------------------------------------------------------------------------------------------------------
