@@ -74,12 +74,17 @@ def validate_disruption_budget(manifest: Raw) -> None:
         raise found(" and ".join(bounds), "at most one of them", "spec")
     for name in bounds:
         bound = spec[name]
-        if bound < 0 if isinstance(bound, int) else not _PERCENTAGE.fullmatch(bound):
+        if not is_count_or_percentage(bound):
             raise found(describe(bound), "a whole number of at least 0 or a percentage such as 50%", "spec", name)
     part(manifest, "spec", lambda _: part(spec, "selector", validate_label_selector))
     allowed = (manifest.get("status") or {}).get("disruptionsAllowed")
     if allowed is not None and allowed < 0:
         raise found(describe(allowed), "at least 0", "status", "disruptionsAllowed")
+
+
+def is_count_or_percentage(bound: int | str) -> bool:
+    """Whether a PDB may have this value in ``minAvailable`` or ``maxUnavailable``."""
+    return bound >= 0 if isinstance(bound, int) else bool(_PERCENTAGE.fullmatch(bound))
 
 
 def validate_selector(spec: Raw) -> None:
