@@ -8,7 +8,7 @@ from __future__ import annotations
 from gangsched.experiments.judging.figures import Value
 from gangsched.experiments.judging.losers import from_to
 from gangsched.experiments.judging.outcome import Outcome
-from gangsched.experiments.text.prices import COMPLETION, Price, Prices, growth
+from gangsched.experiments.text.prices import COMPLETION, Price, Prices, finishes_fewer, growth
 from gangsched.experiments.text.run_result import result_of
 
 _LEAST_FACTOR = 2
@@ -67,7 +67,8 @@ def _halved_row(outcome: Outcome, index: int) -> list[Price]:
 
 
 def _faster_completion(outcome: Outcome, index: int) -> list[Price]:
-    if not _fall(outcome, index, COMPLETION, None):
+    """Return the gain in the mean completion. That mean also falls if a run is too slow to finish a long job."""
+    if not _fall(outcome, index, COMPLETION, None) or finishes_fewer(outcome.pair(index)):
         return []
     return [Price(_falls("the mean completion", outcome), COMPLETION)]
 

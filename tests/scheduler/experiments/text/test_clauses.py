@@ -42,6 +42,12 @@ def test_the_cost_and_the_completion_stand_beside_the_mean(after, expected):
     assert verdict(run(600), after) == expected
 
 
+def test_a_long_job_that_is_unfinished_at_the_stop_is_no_gain_in_completion():
+    before = figures(jobs=201, queued_mean=0, completion_mean=1000, completion_p99=100)
+    slower = figures(jobs=201, queued_mean=0, completion_mean=200, completion_p99=200, unfinished=1)
+    assert "falls" not in verdict(before, slower)
+
+
 def test_a_cost_that_leaves_out_nodes_is_no_saving():
     cheap = run(900, cost=50)
     incomplete = evolve(cheap, whole=cheap.whole._replace(free_nodes=[("late", 10, 1.0)]))
