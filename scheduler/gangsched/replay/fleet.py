@@ -214,15 +214,15 @@ class Fleet:
         model = printable(models[0])
         raise invalid(f"the node {node} has no price; add --price {model}=AMOUNT", "--price")
 
-    def cost(self, records: Records, node_time: NodeTime | None = None) -> Cost | None:
+    def cost(self, records: Records, node_time: NodeTime | None = None, *, fixed: Iterable[Node] = ()) -> Cost | None:
         """Return what the replay's nodes cost, or None if no price was given.
 
-        Without ``node_time``, every node counts as present for the whole replay.
+        Without ``node_time``, each of the ``fixed`` nodes counts as present for the whole replay.
         """
         if not self._given_prices:
             return None
         leases = (
-            [Lease(node.name, "", 0, models=priced_as(node)) for node in self._nodes]
+            [Lease(node.name, "", 0, models=priced_as(node)) for node in fixed]
             if node_time is None
             else node_time.leases
         )

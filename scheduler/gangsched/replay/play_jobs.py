@@ -94,7 +94,7 @@ def _play_jobs(
         *slips_of_jobs(records),
     ):
         complaints.tell(as_warning(text))
-    cost = cluster.fleet.cost(records)
+    cost = cluster.fleet.cost(records, fixed=engine.core.world.nodes.values())
     return Replay(evolve(figures, preemption=player.preemption(), causes=causes, cost=cost, skipped=skipped), shares)
 
 

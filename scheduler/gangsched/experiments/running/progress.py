@@ -43,6 +43,8 @@ class Countdown:
 class Heartbeat:
     """An ``on_progress`` that shows how far a long replay has come. It prints by itself, since it runs in a worker."""
 
+    _only_prints = True  # so a replay may read a list of events before it plays them
+
     def __init__(self, name: str) -> None:
         self._name, self._due = name, time.monotonic() + _QUIET_SECONDS
 

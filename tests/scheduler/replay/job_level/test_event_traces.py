@@ -7,6 +7,7 @@ from attrs import evolve
 
 from gangsched import GangschedError, make_composite_pod_group, make_node, make_pod, make_pod_group, replay_trace
 from gangsched.cli import progress
+from gangsched.experiments.running.progress import Heartbeat
 from gangsched.host.api_server import ApiServer
 from gangsched.kinds import Gang, WorkloadKind, as_gang
 from gangsched.replay import run
@@ -233,6 +234,33 @@ def test_the_command_shows_how_far_it_has_read(tmp_path, monkeypatch, capsys):
     file = as_file(trace(), tmp_path)
     replay_trace(file, policy="fifo", on_progress=progress.Progress())
     assert capsys.readouterr().err.splitlines()[:2] == [f"reading {file}: 3 objects", f"reading {file}: 5 objects"]
+
+
+def test_on_progress_may_extend_a_list():
+    events = trace({"t": 5, "add": gang("later")}, jobs=50)
+    unsent = [{"t": 9, "add": POD.obj()}]
+
+    def submit(*_):
+        if unsent:
+            events.append(unsent.pop())
+
+    assert "default/last" in replay_trace(events, policy="fifo", quiet=True, on_progress=submit).bindings
+
+
+def test_a_trace_that_on_progress_cannot_extend_keeps_the_path(reason):
+    assert reason(trace(), on_progress=print).endswith("pass a tuple")
+    assert reason(tuple(trace()), on_progress=print) == ""
+    assert reason(trace(), on_progress=Heartbeat("a run of compare")) == ""
+
+
+@pytest.mark.parametrize("verb, name", [("add", "n2"), ("update", "n1")])
+def test_a_node_after_the_stop_costs_nothing(verb, name):
+    late = {"t": 999, verb: make_node(name).capacity(gpu=8, cpu=8, pods=110).obj()}
+    events = trace({"t": 50, "add": POD.obj()}, late, jobs=50)
+    options = {"policy": "fifo", "price": "gpu=3", "until": 100, "quiet": True}
+    summary = replay_trace(events, **options).summary
+    assert (summary["path"], summary["cost_per_day"]) == ("job-level", 3 * 24)
+    assert summary | {"path": "engine"} == replay_trace(events, full_engine=True, **options).summary
 
 
 def test_a_pickled_replay_keeps_the_names_of_a_tree(monkeypatch):
