@@ -103,13 +103,10 @@ def result(engine):
 
 
 IN_A_DRY_RUN = pytest.mark.xfail(reason="the rollback of a half-made step hides the interrupt", raises=InvariantError)
-IN_THE_QUEUES_ORDER = pytest.mark.xfail(reason="a waiting job is left without its place in the order", raises=KeyError)
 IN_A_VICTIMS_END = pytest.mark.xfail(reason="step reads a half-forgotten victim before the core", raises=KeyError)
 KNOWN_FAULTS = {
     ("evict", "kueue", 9): IN_A_VICTIMS_END,
-    ("run_ready", "kube", 18): IN_A_DRY_RUN,
     ("run", "kube", 16): IN_A_DRY_RUN,
-    ("reconfigure", "drf", 20): IN_THE_QUEUES_ORDER,
 }
 """limits.md names these. A seed picks its points by number, so a change of the calls can move them to other seeds."""
 
