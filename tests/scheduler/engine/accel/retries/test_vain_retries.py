@@ -6,7 +6,15 @@ from gangsched import Engine, replay_trace
 from gangsched.engine.kube.group_cycle import GroupCycle
 from gangsched.engine.model.conditions import POD_SCHEDULED
 from gangsched_framework.objects import Queue
-from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from gangsched_framework.testing import (
+    make_composite_pod_group,
+    make_node,
+    make_pod,
+    make_pod_group,
+    make_pods,
+    make_queue,
+)
+from tests.call_counts import calls_of
 from tests.properties.test_next_step import gang, job, node, trace, without_steps
 
 QUEUE = "scheduling.volcano.sh/queue-name"
@@ -156,7 +164,7 @@ def test_reading_the_queue_does_not_cost_a_job_its_turn():
 
 
 def messages(engine):
-    waiting = (pod for pod in engine.core.world.pods.values() if pod.group_key is not None)
+    waiting = (pod for pod in engine.core.world.pods.values() if pod.group_key is not None and not pod.node_name)
     return " ".join(pod.condition(POD_SCHEDULED).message for pod in waiting)
 
 
@@ -180,6 +188,77 @@ def test_a_job_is_tried_when_the_other_obstacle_takes_over_so_that_its_reason_st
     engine.run_ready()
     assert "Insufficient" in messages(engine)
     assert "deserved" not in messages(engine)
+
+
+def service(name, *running_on):
+    """One replica of two pods with 2 GPUs runs on these nodes, and a second one waits. Each needs one rack."""
+    objects = [make_composite_pod_group(name).min_group_count(1).in_queue("a").obj()]
+    for replica in (f"{name}-0", f"{name}-1"):
+        objects.append(make_pod_group(replica).parent(name).topology("rack").min_count(2).obj())
+    for at, node_name in enumerate(running_on):
+        objects.append(make_pod(f"{name}-0-{at}").requests(gpu=2).in_group(f"{name}-0").node(node_name).obj())
+    return [*objects, *pods(f"{name}-1", 2, 2)]
+
+
+def filler(node_name, gpus):
+    return make_pod(f"on-{node_name}").requests(gpu=gpus).in_queue("b").node(node_name).obj()
+
+
+def tree_at_its_limit_beside_a_full_rack(*others, **options):
+    engine = cluster(8, 0, 8, 8, policy="proportion", **options)
+    engine.apply(make_queue("a").capability(gpu=6).obj(), filler("n0", 8), *others, service("job", "n2", "n2"))
+    engine.run_ready()
+    return engine
+
+
+@pytest.mark.parametrize("plugins", [[], ["Priority", "DefaultPreemption"]], ids=str)
+def test_a_tree_whose_first_rack_is_full_is_left_alone_until_its_limit_rises(plugins):
+    engine = tree_at_its_limit_beside_a_full_rack(plugins=plugins)
+    assert "Insufficient" in messages(engine)
+    assert cycles_at_a_release(engine) == []
+    assert cycles_at_a_release(engine.fork()) == []
+    assert "capability" in str(engine.why("job"))
+
+    engine.apply(make_queue("a").capability(gpu=8).obj())
+    engine.run_ready()
+
+    assert len(engine.bindings) == 2
+
+
+def test_a_tree_that_a_full_cluster_rejected_names_its_limit_once_there_is_room():
+    fillers = [filler("n2", 4), filler("n3", 8)]
+    engine = tree_at_its_limit_beside_a_full_rack(*fillers)
+    engine.delete(filler("n0", 8), *fillers)
+    engine.run_ready()
+
+    assert "deserved" in messages(engine)
+    assert "Insufficient" not in messages(engine)
+
+
+def test_a_release_costs_the_same_beside_more_equal_trees_that_partly_run():
+    def calls_for_a_release(trees):
+        engine = cluster(*[4] * 64, policy="drf")
+        for at in range(64):
+            engine.apply(service(f"job-{at}", f"n{at}", f"n{at}") if at < trees else filler(f"n{at}", 4))
+        engine.apply(make_node("spare").capacity(gpu=3, pods=110).label("rack", "r0").obj())
+        engine.apply(make_node("apart").capacity(gpu=3, pods=110).label("rack", "r1").obj())
+        cycles_at_a_release(engine)
+        return calls_of(lambda: cycles_at_a_release(engine))
+
+    assert calls_for_a_release(64) < 1.2 * calls_for_a_release(4)
+
+
+def test_a_new_label_splits_only_one_of_two_equal_trees():
+    engine = cluster(6, 0, 3, 2, policy="drf")
+    engine.apply(service("whole", "n0", "n0"), service("apart", "n2", "n3"))
+    cycles_at_a_release(engine)
+    assert cycles_at_a_release(engine) == []
+
+    engine.apply(make_node("n3").capacity(gpu=2, pods=110).label("rack", "r9").obj())
+
+    [report] = engine.run_ready()
+    assert report.entity.name == "apart"
+    assert "more than 1 domain" in report.root.message
 
 
 def tree_with_a_waiting_child(**options):
