@@ -193,8 +193,7 @@ def test_a_job_is_tried_when_the_other_obstacle_takes_over_so_that_its_reason_st
 def service(name, *running_on):
     """One replica of two pods with 2 GPUs runs on these nodes, and a second one waits. Each needs one rack."""
     objects = [make_composite_pod_group(name).min_group_count(1).in_queue("a").obj()]
-    for replica in (f"{name}-0", f"{name}-1"):
-        objects.append(make_pod_group(replica).parent(name).topology("rack").min_count(2).obj())
+    objects += [make_pod_group(f"{name}-{at}").parent(name).topology("rack").min_count(2).obj() for at in range(2)]
     for at, node_name in enumerate(running_on):
         objects.append(make_pod(f"{name}-0-{at}").requests(gpu=2).in_group(f"{name}-0").node(node_name).obj())
     return [*objects, *pods(f"{name}-1", 2, 2)]
