@@ -1,5 +1,7 @@
 """Under ``on-release``, a job costs about the same beside more queues, and beside more jobs at their queues' limits."""
 
+from itertools import cycle, product
+
 import pytest
 from attrs import evolve
 
@@ -123,3 +125,35 @@ def test_a_users_limit_is_asked_before_every_pop(monkeypatch):
     monkeypatch.setattr(Budget, "is_spent", False)
 
     assert scheduler.step().entity.name == "job"
+
+
+def test_under_hdrf_a_job_costs_the_same_beside_more_departments():
+    def calls(users):
+        engine = Engine(policy="hdrf")
+        engine.apply(nodes(users // 8))
+        engine.apply(make_queue(f"u{at}").hierarchy(f"root/d{at // 8}/u{at}", "1/1/1").obj() for at in range(users))
+        for kind in ("runs", "waits"):
+            engine.apply(pod(f"{kind}-{at}", f"u{at}", cpu=4, gpu=1) for at in range(users))
+            engine.run()
+        count = calls_for_ends(engine, [f"runs-{at}" for at in range(8)])
+        assert all(f"default/waits-{at}" in engine.bindings for at in range(8))
+        return count
+
+    assert calls(160) < 2 * calls(16)
+
+
+def test_under_hdrf_one_queues_jobs_of_many_sizes_cost_about_as_much_as_equal_ones():
+    def calls(sizes):
+        engine = Engine(policy="hdrf")
+        engine.apply(make_node("small").capacity(cpu=1, pods=110).obj(), [make_queue(name).obj() for name in "ab"])
+        shapes = list(product((1, 2, 4), (2, 4, 8, 16, 32), ("1Gi", "4Gi", "16Gi", "64Gi")))[:sizes]
+        for at, (gpu, cpu, memory) in zip(range(120), cycle(shapes)):
+            engine.apply(pod(f"job-{at:03}", "a", gpu=gpu, cpu=cpu, memory=memory))
+        engine.apply(pod("too-large", "b", gpu=16))
+        engine.run()
+        engine.apply(nodes(50))
+        count = calls_of(engine.run)
+        assert len(engine.bindings) == 120
+        return count
+
+    assert calls(60) < 2 * calls(1)
