@@ -34,6 +34,11 @@ def clauses_beside_mean(prices: Prices, index: int, *, names_cost: bool) -> list
     """Return what the verdict says of a run besides its mean time, the most deciding fact first.
 
     Jobs that a run no longer starts lead, because they lighten its load, and so may be the reason for a lower mean.
+    Then come the cost, the first gain, the other losses and the other gains. A fall in the number of waits that are cut
+    off comes last. The cost counts if it rises, or if it falls beside a mean that does not.
+
+    Bad news needs no further loss. It gets only the changed numbers of such waits and, if the run raises the mean,
+    the cost and the gains.
     """
     outcome, result = prices.outcome, result_of(prices.outcome, index)
     counts = _changed_counts(outcome, index)

@@ -16,7 +16,14 @@ _LEAST_FACTOR = 2
 
 
 def gains_of(prices: Prices, index: int) -> list[Price]:
-    """Return the gains that the verdict names for a run. They are prices that the baseline pays."""
+    """Return the gains that the verdict names for a run. They are prices that the baseline pays.
+
+    Only a verdict without goals names gains, and only for a run that raises the mean or is neutral. A row whose mean
+    at least halves comes first, and the mean completion may follow it. If no row halves, a neutral run can gain only in
+    the mean completion, and a run that raises the mean gets the first of its ``Prices.times``.
+
+    Each gain must pass the test of ``growth``, with the two runs swapped. With resamples, it must also be clear.
+    """
     outcome = prices.outcome
     if outcome.goals:
         return []
