@@ -28,6 +28,7 @@ from tests.kueue_manifests import (
     template,
     topology,
 )
+from tests.scheduler.host.kueue_objects import group_pod, with_spec
 from tests.scheduler.why.manifests import dumped, loaded, obj, owned_by
 from tests.scheduler.why.offers import HERE, add, expect, patches, remove, replace
 
@@ -390,3 +391,23 @@ def test_a_service_that_kueue_has_placed_is_scaled_down_for_its_room():
 def test_no_uncordoning_and_no_nodes_are_offered_for_a_rack_that_the_job_may_not_use():
     kept = [{"key": "CriticalAddonsOnly", "effect": "NoSchedule"}]
     assert in_hall([host("b-r1-1", unschedulable=True, taints=kept)], in_rack(1)).why("j").remedies == ()
+
+
+def test_a_group_of_bare_pods_frees_its_quota_only_with_its_workload():
+    endless = [with_spec(group_pod(name), nodeName="n", restartPolicy="Always") for name in ("g-0", "g-1")]
+    pods = [dump.dumped(pod, phase="Running") for pod in endless]
+    workload = kueue("Workload", "g", queueName="x", podSets=[{"name": "main", "count": 2, "template": template()}])
+    admission = {"clusterQueue": "x", "podSetAssignments": [{"name": "main", "count": 2, "flavors": {GPU: "a"}}]}
+    workload = dump.dumped(workload, admission=admission)
+    workload["metadata"]["ownerReferences"] = [
+        {"apiVersion": "v1", "kind": "Pod", "name": pod["metadata"]["name"], "uid": pod["metadata"]["uid"]}
+        for pod in pods
+    ]
+    engine = cluster(queue("x", 2), workload, pods, pending_job("j", 2))
+
+    [command] = remedy_of(engine, "delete-jobs").commands
+
+    assert command == ("kubectl", "delete", "workload.kueue.x-k8s.io/g", HERE)
+    engine.delete(workload)
+    engine.run()
+    assert len([key for key in engine.bindings if key.startswith("default/j")]) == 2
