@@ -188,6 +188,72 @@ def test_a_running_service_keeps_its_priority_until_it_is_submitted_again(kind, 
     assert bound(engine, edited) == {"b" if winner == "s" else "s": 2}
 
 
+@pytest.mark.parametrize(("kind", "winner"), [("Deployment", "b"), ("StatefulSet", "s")])
+def test_a_deployment_with_quota_for_one_more_pod_rolls_out_its_new_class(kind, winner):
+    engine = cluster(queue("x", 3, **PREEMPTS), CLASSES)
+    bound(engine, service(kind, priority=9))
+    bound(engine, service(kind, priority=1))
+    assert list(bound(engine, job("b", "x", 3, priority=5))) == [winner]
+    assert warned(engine, "keeps its priority") == (winner == "s")
+
+
+@pytest.mark.parametrize(
+    ("obstacle", "new"),
+    [
+        ([], 2),
+        (queue("x", 3, stopPolicy="Hold"), 1),
+        ([*queue("x", 3, queueingStrategy="StrictFIFO"), job("head", "x", 2, priority=9)], 1),
+    ],
+    ids=["a misspelt class", "a held queue", "the head of a strict queue"],
+)
+def test_a_deployment_keeps_its_class_if_its_rollout_cannot_begin(obstacle, new):
+    engine = cluster(queue("x", 3), CLASSES)
+    bound(engine, service("Deployment", priority=9))
+    bound(engine, obstacle)
+    assert bound(engine, service("Deployment", priority=new)) == {"s": 2}
+    assert warned(engine, "keeps its priority") == 1
+
+
+def test_a_replicas_replacement_passes_an_equal_job_that_waits():
+    engine = cluster(queue("x", 2))
+    bound(engine, service("Deployment"))
+    equal = job("b", "x")
+    equal["spec"]["template"]["metadata"]["labels"] = {"app": "b"}
+    bound(engine, equal)
+    engine.evict(f"pod/{next(iter(engine.bindings))}")
+    assert bound(engine) == {"s": 2}
+
+
+def test_a_waiting_job_keeps_the_value_of_its_deleted_class(copied):
+    engine = cluster(queue("x", 1), CLASSES)
+    bound(engine, job("a", "x"))
+    bound(engine, job("older", "x", priority=1))
+    bound(engine, job("b", "x", priority=5))
+    engine.delete(priority_class(5))
+    engine = copied(engine)
+    engine.delete("job/a")
+    assert bound(engine) == {"b": 1}
+
+
+@pytest.mark.parametrize("first", [1, 5], ids=["it was admitted in that class", "it got the class while it ran"])
+def test_a_preempted_job_returns_although_its_class_was_deleted(first):
+    engine = cluster(queue("x", 1, **PREEMPTS), CLASSES)
+    bound(engine, job("a", "x", priority=first))
+    bound(engine, job("a", "x", priority=1))
+    engine.delete(priority_class(1))
+    assert bound(engine, job("b", "x", priority=9)) == {"b": 1}
+    engine.delete("job/b")
+    assert bound(engine) == {"a": 1}
+
+
+def test_a_job_that_grows_is_a_new_workload_and_needs_its_class():
+    engine = cluster(queue("x", 4), CLASSES)
+    bound(engine, job("a", "x", priority=5, completions=9))
+    engine.delete(priority_class(5))
+    assert bound(engine, job("a", "x", 2, priority=5, completions=9)) == {}
+    assert bound(engine, priority_class(5)) == {"a": 2}
+
+
 @pytest.mark.parametrize("kind", ["Deployment", "LeaderWorkerSet"])
 def test_a_service_with_an_admitted_pod_keeps_its_queue_also_for_later_pods(kind, copied):
     engine, moved = cluster(queue("x", 1), queue("y", 8), service(kind)), service(kind, "y", replicas=3)
