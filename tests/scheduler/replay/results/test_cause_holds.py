@@ -6,6 +6,7 @@ from gangsched import replay_trace
 from gangsched_framework.api import unschedulable
 from tests import claim_manifests as claims
 from tests import kueue_manifests as kueue
+from tests.call_counts import calls_of
 from tests.scheduler.engine.volcano import racks
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, write
 from tests.scheduler.why.manifests import conf, queue
@@ -570,3 +571,44 @@ def test_the_wait_of_a_job_has_only_its_own_causes(replayed):
     assert of_wait("compositepodgroup/default/top", 0) == [("capacity", 50, 0.5), ("fragmentation", 50, 0.5)]
     spans = [(0, 5 * 10**9), (45 * 10**9, 70 * 10**9)]
     assert found.during("compositepodgroup/default/top", spans) == [("fragmentation", 20 * 10**9), ("capacity", 10**10)]
+
+
+class AfterPrepare:
+    """Keeps the pods named train out of the queue while the pod prepare runs."""
+
+    def __init__(self, args, handle):
+        self.handle = handle
+
+    def pre_enqueue(self, pod):
+        running = [each.name for node in self.handle.snapshot.all_nodes for each in node.pods.values()]
+        return unschedulable("prepare still runs") if pod.name.startswith("train") and "prepare" in running else None
+
+
+@pytest.mark.parametrize("policy", ["drf", "kube"])
+@pytest.mark.parametrize(
+    "train", [[pod("train")], [group("g", 2), pod("train-0", in_group="g"), pod("train-1", in_group="g")]]
+)
+def test_the_time_at_a_users_gate_is_other(causes, policy, train):
+    events = [node("n", "8"), pod("prepare", duration="60s"), *(add(10, each) for each in train)]
+    assert causes(*events, policy=policy, retry=None, plugins=[AfterPrepare]) == {"other": 50}
+
+
+def test_a_job_gets_its_next_cause_when_its_gate_opens(causes):
+    running = [node("n", "8"), pod("prepare", duration="60s"), pod("long", "4")]
+    events = [*running, add(10, pod("wide", "8")), add(20, pod("train"))]
+    found = causes(*events, policy="strict-fifo", plugins=[AfterPrepare])
+    assert found == {"capacity": 90, "other": 40, "order": 40}
+
+
+def test_the_causes_of_gated_jobs_cost_no_more_at_each_instant(tmp_path):
+    def extra_calls(count):
+        claim = {"resourceClaims": [{"name": "device", "resourceClaimName": "missing"}]}
+        gated = [pod(f"gated-{at}") for at in range(count)]
+        events = [add(1, each | {"spec": each["spec"] | claim}) for each in gated]
+        events += [add(2 + at / 10, pod(f"brief-{at}", duration="0.05s")) for at in range(count)]
+        trace = write(tmp_path / "t.jsonl", [add(0, node("n", "8")), *events])
+        with_causes = calls_of(lambda: replay_trace(trace, causes=True, quiet=True))
+        return with_causes - calls_of(lambda: replay_trace(trace, quiet=True))
+
+    extra_calls(5)  # this loads the modules
+    assert extra_calls(150) < 4 * extra_calls(50)
