@@ -5,12 +5,15 @@ import io
 import json
 import random
 from collections import Counter
-from itertools import pairwise, product
+from itertools import pairwise, permutations, product
 
 import pytest
 
-from gangsched import GangschedError, compare, replay_trace
+from gangsched import GangschedError, compare, make_node, make_pod, make_pod_group, make_pods, make_queue, replay_trace
 from gangsched.config.policies import POLICIES
+from gangsched.replay.job_level.events import reader
+from gangsched_framework.durations import DURATION
+from gangsched_framework.objects import QUEUE_NAME
 from tests import kueue_manifests as kueue
 from tests import pool_manifests as pools
 from tests.budget import steps
@@ -350,6 +353,28 @@ def test_a_shape_that_waits_again_much_later():
 
 
 # --- folders and comparisons ------------------------------------------------------------------------------------------
+
+
+def test_the_idle_gpus_of_a_queue_depend_on_neither_the_path_nor_the_order_of_the_nodes(monkeypatch):
+    """Two gangs wait beside one idle node, and each may also use a busy node of its own."""
+    monkeypatch.setattr(reader, "FEWEST_JOBS", 1)
+    node = {name: make_node(name).capacity(gpu=8, pods=9) for name in ("shared", "a", "b")}
+    nodes = [node["shared"].label("a", "yes").label("b", "yes").obj()]
+    busy, gangs = [], []
+    for team in "ab":
+        nodes.append(node[team].label(team, "yes").label("own", team).obj())
+        busy.append(make_pod(team).requests(gpu=8).node_selector("own", team).annotation(DURATION, "100s").obj())
+        gangs.append(make_pod_group(team).min_count(2).annotation(QUEUE_NAME, team).annotation(DURATION, "10s").obj())
+        gangs += make_pods(2, team).in_group(team).requests(gpu=8).node_selector(team, "yes").obj()
+
+    splits = set()
+    for listed, path in product(permutations(nodes), ("job-level", "engine")):
+        cluster = [*listed, make_queue("a").obj(), make_queue("b").obj()]
+        events = [{"gangsched_trace": 1}, {"t": 0, "add": cluster}, {"t": 0, "add": busy}, {"t": 1, "add": gangs}]
+        summary = replay_trace(events, policy="drf", causes=True, quiet=True, full_engine=path == "engine").summary
+        assert summary["path"] == path
+        splits.add(tuple(summary["causes_by_queue"][team]["capacity"]["idle_gpu_seconds"] for team in "ab"))
+    assert [sum(split) for split in splits] == [8 * 99 + 8 * 10]
 
 
 def test_a_run_folder_keeps_them_and_one_without_them_opens(tmp_path):
