@@ -19,6 +19,7 @@ from gangsched import (
     to_manifest,
 )
 from gangsched.replay import prepare
+from gangsched.replay.job_level import cluster
 from gangsched.replay.job_level.events import reader
 from gangsched_framework.durations import DURATION, TIME_LIMIT
 from gangsched_framework.objects import QUEUE_NAME
@@ -39,22 +40,31 @@ def manifest(version, kind, name, **parts):
 
 
 class RandomTrace:
-    """Draws whole jobs that the job-level path accepts under the replay's ``options``."""
+    """Draws whole jobs that the job-level path accepts under the replay's ``options``.
 
-    def __init__(self, draw, options):
+    With ``has_many_states``, the cluster has more than ``FEW_STATES`` nodes, and no two are equal.
+    """
+
+    def __init__(self, draw, options, has_many_states=False):
         self.draw = draw
+        self.has_many_states = has_many_states
         self.preempts = "DefaultPreemption" in options["plugins"]
         self.has_unlike_pods = options["policy"] != "easy"
         self.names = [f"{letter}{number}" for letter in "amz" for number in range(300)]
         draw.shuffle(self.names)
         self.namespaces = set()
         self.durations = draw.choice([["0s", "5s", "10.5s", "20s", "45s"], ["7s", "20s", "20s", "1m", None]])
+        has_zeros = has_many_states or draw.random() < 0.5
+        self.cpus = [0, 0, 1, 6, 11] if has_zeros else [1, 1, 1, 6]
+        self.gpus = [0, 0, 1, 2, 4, 8] if has_zeros else [1, 2, 4, 8]
 
     def events(self):
         draw = self.draw
         yield {"gangsched_trace": 1}
-        for name in draw.sample(range(12), draw.choice([2, 3, 4])):
-            node = make_node(f"n{name}").capacity(gpu=8, cpu=draw.choice([16, 64]), pods=110)
+        count = cluster.FEW_STATES + 4 if self.has_many_states else draw.choice([2, 3, 4])
+        cpus = draw.sample(range(16, 96), count) if self.has_many_states else draw.choices([16, 64], k=count)
+        for name, cpu in zip(draw.sample(range(count + 8), count), cpus, strict=True):
+            node = make_node(f"n{name}").capacity(gpu=8, cpu=cpu, pods=110)
             node = node.label("pool", draw.choice("ppq"))
             yield {"t": 0, "add": (node.taint("own") if draw.random() < 0.15 else node).obj()}
         yield {"t": 0, "add": [make_queue("a").weight(2).obj(), make_queue("b").obj()]}
@@ -74,7 +84,7 @@ class RandomTrace:
         self.namespace = namespace
         self.priority = draw.choice([0, 0, 1, 5, 9])
         self.pool = draw.choice([None, None, None, "p", "q"])
-        self.size = {"gpu": draw.choice([1, 2, 4, 8]), "cpu": 1}
+        self.size = {"gpu": draw.choice(self.gpus), "cpu": draw.choice(self.cpus)}
         self.tolerates = draw.random() < 0.3
         queue, duration = draw.choice(["a", "a", "b", None]), draw.choice(self.durations)
         self.of_root = {QUEUE_NAME: queue, DURATION: duration}
@@ -91,7 +101,7 @@ class RandomTrace:
         return builder.priority(self.priority).label("team", "x").obj()
 
     def pod(self, gpus, annotations, group=None):
-        size = {"gpu": gpus, "cpu": self.draw.choice([1, 1, 1, 6])} if self.has_unlike_pods else self.size
+        size = {"gpu": gpus, "cpu": self.draw.choice(self.cpus)} if self.has_unlike_pods else self.size
         pod = make_pod(self.names.pop(), self.namespace).requests(**size)
         pod = pod.node_selector("pool", self.pool) if self.pool else pod
         pod = pod.tolerates("own") if self.tolerates else pod
@@ -101,7 +111,7 @@ class RandomTrace:
         return [self.pod(self.draw.choice([0, 2, 8, 9]), self.of_pods | self.of_root)]
 
     def gang(self, parent=None):
-        size, gpus = self.draw.choice([1, 1, 2, 3]), self.draw.choice([1, 2, 4, 8])
+        size, gpus = self.draw.choice([1, 1, 2, 3]), self.draw.choice(self.gpus)
         group = make_pod_group(self.names.pop(), self.namespace).min_count(size).disruption("all")
         tidied = {"gangsched.dev/delete-when-finished": self.draw.choice(["true", "false", None])}
         group = self.built(group.parent(parent), {}) if parent else self.built(group, self.of_root | tidied)
@@ -184,11 +194,22 @@ def as_file(events, folder):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_every_output_equals_the_plain_engines(seed, tmp_path, monkeypatch):
     draw = random.Random(seed)
+    # With a lower limit, these few nodes are searched as those of a large cluster with many states are.
+    monkeypatch.setattr(cluster, "FEW_STATES", draw.choice([0, 0, 3, 32]))
     options = random_options(draw, seed)
     events = list(RandomTrace(draw, options).events())
     trace = as_file(events, tmp_path) if draw.random() < 0.4 else events
     folder = tmp_path if draw.random() < 0.3 else None
     assert path_of_equal_replay(trace, monkeypatch, folder, **options) == "job-level"
+
+
+@pytest.mark.quick(seeds=[0, 1])
+@pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 4])
+def test_a_cluster_with_many_node_states_gives_the_same_outputs(seed, monkeypatch):
+    draw = random.Random(seed)
+    options = random_options(draw, seed)
+    events = list(RandomTrace(draw, options, has_many_states=True).events())
+    assert path_of_equal_replay(events, monkeypatch, **options) == "job-level"
 
 
 @pytest.mark.quick(seeds=[0, 1])
