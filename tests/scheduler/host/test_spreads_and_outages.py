@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gangsched import Bind, Engine, Scheduler, engine_at, make_node, make_pod, replay_trace, to_manifest
 from gangsched.whatif import changes
+from gangsched.whatif.namespaces import Namespacing
 from gangsched_framework.cordons import CORDON
 from gangsched_framework.pod_spec import PodSpec
 from gangsched_plugins.backfill.run_times import _may_take
@@ -127,14 +128,18 @@ def test_an_equal_taint_of_the_owner_outlasts_a_copy_and_a_cordon():
     assert evolve(pickle.loads(pickle.dumps(own)), unschedulable=False).taints == (CORDON,)
 
 
+def add_as_whatif(engine, manifest):
+    unchanged = engine.fork()
+    namespacing = Namespacing(unchanged, given=None, of_context=None)
+    changes.add(engine, [manifest], namespacing, finished=None, unchanged=unchanged)
+
+
 @pytest.mark.parametrize("way", ["copy", "object"])
 def test_uncordoning_a_dumped_node_lifts_the_taint_of_its_node_controller(way):
     taints = [{"key": "team", "effect": "PreferNoSchedule"}, {"key": CORDON.key, "effect": "NoSchedule"}]
     engine = running([dumped(node("b", unschedulable=True, taints=taints))])
     if way == "copy":
-        changes.add(
-            engine, [dumped(node("b", unschedulable=False, taints=taints))], finished=None, unchanged=engine.fork()
-        )
+        add_as_whatif(engine, dumped(node("b", unschedulable=False, taints=taints)))
     else:
         engine.apply(evolve(node_b(engine), unschedulable=False))
     engine.run()
@@ -167,7 +172,7 @@ def test_a_node_that_a_server_reports_stays_as_it_is_but_a_copy_in_whatif_gets_t
     trial = engine.fork()
     engine.apply({"type": "MODIFIED", "object": cordoned})
     assert node_b(engine).taints == ()
-    changes.add(trial, [cordoned], finished=None, unchanged=trial.fork())
+    add_as_whatif(trial, cordoned)
     assert node_b(trial).taints == (CORDON,)
 
 

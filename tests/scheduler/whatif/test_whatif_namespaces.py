@@ -4,6 +4,7 @@ import pytest
 
 from gangsched import Engine, GangschedError, make_pod
 from gangsched.cli.cluster_options import ClusterOptions
+from gangsched.controllers import Controller
 from tests import kueue_manifests as kueue
 from tests.scheduler.cli.whatif_answers import document, whatif
 from tests.scheduler.why.manifests import GPU, node, obj, pod, quota, template, with_meta
@@ -128,3 +129,42 @@ def test_a_manifest_without_a_name_is_called_by_its_prefix(ask):
     generated = pod("p") | {"metadata": {"generateName": "sample-", "namespace": "lab"}}
     (caveat,) = ask([node("n")], add=[generated], namespace="shop")["not_judged"]
     assert caveat.startswith("Pod/lab/sample-: the stated namespace counts")
+
+
+class GrowsCache(Controller):
+    """Gives the Deployment ``cache`` a second replica when the node ``new`` comes, or anything is deleted."""
+
+    namespace = None
+
+    def __init__(self):
+        self.is_due = False
+
+    def applied(self, obj):
+        self.is_due |= obj.name == "new"
+
+    def deleted(self, obj):
+        self.is_due = True
+
+    def reconcile(self, client):
+        if self.is_due:
+            self.is_due = False
+            cache = app("Deployment", "cache", gpus=1, replicas=2)
+            client.apply(with_meta(cache, namespace=self.namespace) if self.namespace else cache)
+
+    def export_state(self):
+        return {"is_due": self.is_due}
+
+    def restore_state(self, state):
+        self.is_due = state["is_due"]
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize("change", [{"add": [node("new")]}, {"add_nodes": [node("new")]}, {"delete": [web(1)]}])
+@pytest.mark.parametrize("stated", [None, "default"])
+def test_the_manifests_of_a_controller_do_not_get_the_namespace(change, stated, monkeypatch):
+    monkeypatch.setattr(GrowsCache, "namespace", stated)
+    engine = Engine(plugins=[GrowsCache])
+    engine.apply(node("n"), app("Deployment", "cache", gpus=1, replicas=1), *in_shop(web(1)))
+    engine.run()
+    answer = engine.whatif(namespace="shop", **change).document()
+    assert (rows(answer, "starts"), answer["not_judged"]) == ([("deployment/default/cache", 2)], [])
