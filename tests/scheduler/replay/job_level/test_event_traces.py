@@ -2,6 +2,7 @@
 
 import pickle
 
+import pandas as pd
 import pytest
 from attrs import evolve
 
@@ -149,6 +150,12 @@ def test_a_job_whose_kind_a_user_has_replaced_takes_the_engine(reason):
 def test_a_generator_takes_the_engine_and_the_same_list_does_not(reason):
     assert reason(iter(trace())).startswith("a pipe or a generator")
     assert reason(trace()) == ""
+
+
+def test_a_data_frame_takes_the_engine_and_its_records_do_not(reason):
+    frame = pd.DataFrame(trace())
+    assert reason(frame) == 'a DataFrame; pass its to_dict("records") instead'
+    assert reason(frame.to_dict("records")) == ""
 
 
 @pytest.mark.parametrize(("options", "jobs"), [({"policy": "kube"}, 3), ({"full_engine": True}, 3), ({}, 2)])
