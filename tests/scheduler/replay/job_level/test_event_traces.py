@@ -36,6 +36,14 @@ def batch_job(**spec):
     return manifest("batch/v1", "Job", "batch", spec={"template": TEMPLATE, **spec})
 
 
+def written_pod(**spec):
+    return manifest("v1", "Pod", "written", spec=TEMPLATE["spec"] | spec)
+
+
+def written_group(version, kind, **gang):
+    return manifest(f"scheduling.k8s.io/{version}", kind, "written", spec={"schedulingPolicy": {"gang": gang}})
+
+
 def trace(*last, cluster=(), jobs=2):
     """Line 2 has the cluster, and with two jobs, line 5 is the first of ``last``."""
     events = [{"gangsched_trace": 1}, {"t": 0, "add": [NODE.obj(), *cluster]}]
@@ -70,6 +78,15 @@ def reason(monkeypatch):
         (POD.annotation("note", "x").obj(), "the annotation note"),
         (POD.preemption_policy("Never").obj(), "the preemption_policy of a Pod"),
         (POD.node_affinity("pool", "p").obj(), "the node_affinity of a PodSpec"),
+        (written_pod(runtimeClassName="nvidia"), "the runtimeClassName of a PodSpec"),
+        (written_pod(activeDeadlineSeconds=5), "the activeDeadlineSeconds of a PodSpec"),
+        (written_pod(volumes=[{"name": "v", "image": {"reference": "data"}}]), "the volumes of a PodSpec"),
+        (written_group("v1beta1", "CompositePodGroup", minGroupCount=1), "the apiVersion of a CompositePodGroup"),
+        (written_group("v1alpha2", "PodGroup", minCount=1), "the apiVersion of a PodGroup"),
+        (
+            manifest("scheduling.x-k8s.io/v1alpha1", "PodGroup", "written", spec={"minMember": 1}),
+            "the apiVersion of a PodGroup",
+        ),
         (POD.host_port(80).obj(), "a host port"),
         (POD.requests(gpu=0.5).obj(), "a fraction of a device"),
         (POD.requests(**{"amd.com/gpu": 1}).obj(), "a resource other than CPU, memory and NVIDIA's GPUs"),
