@@ -1,0 +1,66 @@
+"""The cause, the forecast and the remedies of a job that needs a node of a Pool."""
+
+import json
+
+import pytest
+
+from gangsched_framework.api import Plugin, unschedulable
+from gangsched_framework.durations import SECOND
+from tests.pool_manifests import job, pool
+from tests.scheduler.cli.command import gangsched
+from tests.scheduler.host.pool_runs import settled
+from tests.scheduler.why.launchers import tainted, with_launcher
+from tests.scheduler.why.manifests import loaded, node
+from tests.scheduler.why.readings import gang
+
+IN_POOL = {"nodeSelector": {"pool": "gpu"}}
+
+
+class ThreeLicences(Plugin):
+    def __init__(self, args, handle):
+        self.handle = handle
+
+    def pre_filter(self, state, pod, nodes):
+        in_use = sum(len(node.pods) for node in self.handle.snapshot.all_nodes)
+        return None, unschedulable("no licence is free") if in_use >= 3 else None
+
+
+def kinds(answer):
+    return [remedy.kind for remedy in answer.remedies]
+
+
+@pytest.mark.parametrize("size", [4, 12])  # the pool's node could hold 8 of them
+def test_a_plugins_refusal_on_a_node_with_room_is_no_lack_of_capacity(size):
+    engine = settled(pool(max=1), *gang(*[1] * size, minimum=2), plugins=[ThreeLicences])
+    assert (len(engine.bindings), engine.why("g").cause) == (3, "constraint")
+
+
+def test_a_gang_with_a_launcher_lacks_capacity_while_its_pool_boots(tmp_path):
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": [tainted(), node("cpu", 0), *with_launcher(2)]}]
+    (tmp_path / "trace.jsonl").write_text("\n".join(map(json.dumps, events)))
+    text = gangsched("replay", str(tmp_path / "trace.jsonl"), "--why", "g").stdout
+    assert "it waits for a node of the pool gpu" in text
+    assert "pod-too-large" not in text
+
+
+def test_a_job_that_selects_a_full_pool_starts_as_forecast():
+    first, second = (job(name, seconds=3600, **IN_POOL) for name in "ab")
+    engine = loaded(pool(max=1), node("other"), first, second, finish_by_duration=True, idle=True)
+    engine.run_until(600 * SECOND)
+    answer = engine.why("job/b")
+    assert answer.cause == "capacity"
+    assert {"raise-pool-maximum", "wait-for-jobs"} <= set(kinds(answer))
+    start = (600 + answer.forecast.starts_in_seconds) * SECOND
+    for time, is_bound in ((start - 1, False), (start, True)):
+        engine.run_until(time)
+        assert ("default/b-00000" in engine.bindings) == is_bound
+
+
+def test_a_job_that_selects_a_full_pool_keeps_the_remedies_for_its_rule():
+    engine = settled(tainted(max=2), node("other"), *with_launcher(3, **IN_POOL))
+    answer = engine.why("g")
+    assert answer.cause == "capacity"
+    assert "It may use 2 nodes, with 16 of 16 GPUs free." in answer.details
+    next(remedy for remedy in answer.remedies if remedy.kind == "remove-selector").apply(engine)
+    engine.run()
+    assert len(engine.bindings) == 4
