@@ -6,12 +6,12 @@ import pytest
 
 from gangsched_framework.api import Plugin, unschedulable
 from gangsched_framework.durations import SECOND
-from tests.pool_manifests import job, pool
+from tests.pool_manifests import job, member, pool
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.host.pool_runs import settled
 from tests.scheduler.why.launchers import tainted, with_launcher
-from tests.scheduler.why.manifests import loaded, node
-from tests.scheduler.why.readings import gang
+from tests.scheduler.why.manifests import loaded, node, pod
+from tests.scheduler.why.readings import composite, gang
 
 IN_POOL = {"nodeSelector": {"pool": "gpu"}}
 
@@ -35,12 +35,35 @@ def test_a_plugins_refusal_on_a_node_with_room_is_no_lack_of_capacity(size):
     assert (len(engine.bindings), engine.why("g").cause) == (3, "constraint")
 
 
+def test_a_launcher_with_room_does_not_hide_the_full_pool_of_its_workers():
+    answer = settled(tainted(max=1), node("cpu", 0), *with_launcher(2)).why("g")
+    assert (answer.autoscaler.state, answer.autoscaler.pool) == ("at-limit", "gpu")
+    assert "raise-pool-maximum" in kinds(answer)
+
+
 def test_a_gang_with_a_launcher_lacks_capacity_while_its_pool_boots(tmp_path):
     events = [{"gangsched_trace": 1}, {"t": 0, "add": [tainted(), node("cpu", 0), *with_launcher(2)]}]
     (tmp_path / "trace.jsonl").write_text("\n".join(map(json.dumps, events)))
     text = gangsched("replay", str(tmp_path / "trace.jsonl"), "--why", "g").stdout
     assert "it waits for a node of the pool gpu" in text
     assert "pod-too-large" not in text
+
+
+@pytest.mark.parametrize(
+    ("cluster", "whom"),
+    [([pool()], "it"), ([pool(max=1), member("m"), pod("old", nodeName="m")], "its pod g-1")],
+)
+def test_no_maximum_is_blamed_if_a_needed_pod_fits_no_pool(cluster, whom):
+    answer = settled(*cluster, *gang(8, 9)).why("g")
+    assert (answer.cause, answer.autoscaler.text) == ("pod-too-large", f"No pool that can grow has nodes for {whom}.")
+
+
+def test_an_optional_child_that_no_pool_serves_does_not_hide_the_pool_of_the_needed_one():
+    root = composite("t", 1)
+    children = *gang(9, name="a", parent="t"), *gang(8, name="b", parent="t", **IN_POOL)
+    full = pool(max=1), member("m"), pod("old", nodeName="m")
+    answer = settled(*full, node("other"), root, *children).why("t")
+    assert (answer.cause, answer.autoscaler.state) == ("capacity", "at-limit")
 
 
 def test_a_job_that_selects_a_full_pool_starts_as_forecast():
