@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from gangsched.why.evidence.autoscaler import Autoscalers
-from gangsched.why.evidence.pools import pool_verdict
+from gangsched.why.evidence.pools import pods_for_new_nodes, pool_verdict
 from gangsched.why.model import Autoscaling, Change, Remedy
 from gangsched.why.remedies.proof import Prover
 from gangsched.why.state.cluster import Cluster, Finding
@@ -19,7 +19,7 @@ RAISE_POOL_MAXIMUM = "raise-pool-maximum"
 
 def raise_pool_maximum(cluster: Cluster, _: Finding, prover: Prover) -> Iterator[Remedy | None]:
     limit = pool_verdict(cluster.view.nodes, cluster, prover.goal.pending)
-    if limit is None or limit.state != "at-limit" or not limit.pool:
+    if cluster.pools is None or limit is None or limit.state != "at-limit" or not limit.pool:
         return
     pool = cluster.view.pools[limit.pool]
 
@@ -29,8 +29,10 @@ def raise_pool_maximum(cluster: Cluster, _: Finding, prover: Prover) -> Iterator
         text = f"raise the maximum of the pool {pool.name} from {pool.max:,} to {most:,}"
         return Remedy(RAISE_POOL_MAXIMUM, text, change, more)
 
+    own = cluster.pools.count_new_nodes(pool, pods_for_new_nodes(cluster, cluster.pools, prover.goal.pending))
     # Other pending pods may take the new nodes first, but each needs at most one.
-    yield prover.smallest(raised, 1, sum(not pod.node_name for pod in cluster.pods.values()))
+    pending = sum(not pod.node_name for pod in cluster.pods.values())
+    yield prover.smallest(raised, own, pending, per_node=1)
 
 
 def as_higher_maximum(autoscalers: Autoscalers, limit: Autoscaling, remedy: Remedy) -> Remedy:

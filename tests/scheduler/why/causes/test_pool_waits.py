@@ -4,6 +4,8 @@ import json
 
 import pytest
 
+from gangsched.why.remedies.raise_pool import raise_pool_maximum
+from gangsched.why.table import TABLE, Row
 from gangsched_framework.api import Plugin, unschedulable
 from gangsched_framework.durations import SECOND
 from tests.pool_manifests import job, member, pool
@@ -87,3 +89,14 @@ def test_a_job_that_selects_a_full_pool_keeps_the_remedies_for_its_rule():
     next(remedy for remedy in answer.remedies if remedy.kind == "remove-selector").apply(engine)
     engine.run()
     assert len(engine.bindings) == 4
+
+
+@pytest.mark.parametrize(("name", "count", "most_trials"), [("w00", 2, 2), ("w30", 62, 4)])
+def test_a_higher_maximum_behind_a_backlog_is_found_in_few_trials(name, count, most_trials, monkeypatch):
+    full = [each for at in range(100) for each in (member(f"m{at}"), pod(f"old{at}", nodeName=f"m{at}"))]
+    backlog = [each for at in range(60) for each in gang(8, 8, name=f"w{at:02}")]
+    engine = settled(pool(max=100), *full, *backlog)
+    monkeypatch.setitem(TABLE, "capacity", Row(remedies=(raise_pool_maximum,)))
+    answer = engine.why(name)
+    assert [remedy.count for remedy in answer.remedies] == [count]
+    assert answer.trials <= most_trials
