@@ -35,11 +35,21 @@ def waiting_jobs(
             goal = jobs.goal(job)
             key = _likeness(job)
             finding = alike.get(key) or diagnose(cluster, goal)
-            # Reuse only a plain `capacity` finding for equal pods. Other findings may name the pod.
-            if finding.cause == "capacity" and not finding.details:
+            if _holds_for_equal_pods(finding):
                 alike[key] = finding
             answers[job] = answer_of(cluster, goal, finding, name, job.pods)
     return answers
+
+
+def _holds_for_equal_pods(finding: Finding) -> bool:
+    """Whether the finding is a plain ``capacity``. Other findings may name their pod."""
+    if finding.cause != "capacity":
+        return False
+    if not finding.row:
+        return not finding.details
+    # A wait for a pool's node wraps any finding on the pod's size or rules, and only some of those name the pod.
+    text = " ".join((finding.summary, *finding.details))
+    return all(pod.name not in text for pod in finding.needed)
 
 
 def _likeness(job: Job) -> Hashable:

@@ -1,9 +1,12 @@
 """The cause, the forecast and the remedies of a job that needs a node of a Pool."""
 
 import json
+from unittest.mock import Mock
 
 import pytest
 
+from gangsched.why.answers import waiting_jobs
+from gangsched.why.diagnosis import diagnose
 from gangsched.why.remedies.raise_pool import raise_pool_maximum
 from gangsched.why.table import TABLE, Row
 from gangsched_framework.api import Plugin, unschedulable
@@ -100,3 +103,16 @@ def test_a_higher_maximum_behind_a_backlog_is_found_in_few_trials(name, count, m
     answer = engine.why(name)
     assert [remedy.count for remedy in answer.remedies] == [count]
     assert answer.trials <= most_trials
+
+
+def test_the_list_diagnoses_equal_pods_that_select_a_full_pool_once(monkeypatch):
+    monkeypatch.setattr(waiting_jobs, "diagnose", counted := Mock(wraps=diagnose))
+    engine = settled(pool(max=1), node("other"), *(pod(f"p{at}", **IN_POOL) for at in range(6)))
+    assert (len(engine.why()), counted.call_count) == (5, 1)
+
+
+def test_the_list_names_no_other_pod_in_the_wait_for_a_pool():
+    engine = settled(pool(), node("cpu", 0), pod("p0", priority=-11), pod("p1", priority=-11))
+    assert [each.summary.partition("exist: ")[2] for each in engine.why()] == [
+        f"pod {name} needs 8 GPUs; no node has any." for name in ("p0", "p1")
+    ]
