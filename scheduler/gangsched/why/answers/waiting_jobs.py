@@ -28,6 +28,7 @@ def waiting_jobs(
     jobs = cluster.jobs
     answers: dict[Job, Answer] = {}
     alike: dict[Hashable, Finding] = {}
+    latest: dict[Hashable, Finding] = {}
     by_name = {job.name: job for job in among} or jobs.by_name
     for name, job in sorted(by_name.items()):
         emptied = not job.pods and any(group.key in had_pods for group in job.groups)
@@ -35,21 +36,23 @@ def waiting_jobs(
             goal = jobs.goal(job)
             key = _likeness(job)
             finding = alike.get(key) or diagnose(cluster, goal)
-            if _holds_for_equal_pods(finding):
+            if _holds_for_equal_pods(finding, latest.get(key)):
                 alike[key] = finding
+            latest[key] = finding
             answers[job] = answer_of(cluster, goal, finding, name, job.pods)
     return answers
 
 
-def _holds_for_equal_pods(finding: Finding) -> bool:
-    """Whether the finding is a plain ``capacity``. Other findings may name their pod."""
+def _holds_for_equal_pods(finding: Finding, of_equal_pod: Finding | None) -> bool:
+    """Whether the finding is a ``capacity`` that does not name its pod. ``of_equal_pod`` is an earlier finding."""
     if finding.cause != "capacity":
         return False
     if not finding.row:
         return not finding.details
-    # A wait for a pool's node wraps any finding on the pod's size or rules, and only some of those name the pod.
-    text = " ".join((finding.summary, *finding.details))
-    return all(pod.name not in text for pod in finding.needed)
+    # A wait for a pool's node wraps any finding on the pod's size or rules. It names no pod if two pods get the same.
+    if of_equal_pod is None:
+        return False
+    return finding.summary == of_equal_pod.summary and finding.details == of_equal_pod.details
 
 
 def _likeness(job: Job) -> Hashable:

@@ -105,14 +105,14 @@ def test_a_higher_maximum_behind_a_backlog_is_found_in_few_trials(name, count, m
     assert answer.trials <= most_trials
 
 
-def test_the_list_diagnoses_equal_pods_that_select_a_full_pool_once(monkeypatch):
+def test_the_list_diagnoses_only_two_of_the_equal_pods_that_select_a_full_pool(monkeypatch):
     monkeypatch.setattr(waiting_jobs, "diagnose", counted := Mock(wraps=diagnose))
     engine = settled(pool(max=1), node("other"), *(pod(f"p{at}", **IN_POOL) for at in range(6)))
-    assert (len(engine.why()), counted.call_count) == (5, 1)
+    assert (len(engine.why()), counted.call_count) == (5, 2)
 
 
 def test_the_list_names_no_other_pod_in_the_wait_for_a_pool():
-    engine = settled(pool(), node("cpu", 0), pod("p0", priority=-11), pod("p1", priority=-11))
+    engine = settled(pool(), node("cpu", 0), *(pod(name, priority=-11) for name in ("p0", "p1", "p2")))
     assert [each.summary.partition("exist: ")[2] for each in engine.why()] == [
-        f"pod {name} needs 8 GPUs; no node has any." for name in ("p0", "p1")
+        f"pod {name} needs 8 GPUs; no node has any." for name in ("p0", "p1", "p2")
     ]
