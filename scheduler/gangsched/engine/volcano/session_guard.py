@@ -151,7 +151,8 @@ class SessionGuard:
     def forget_changes(self, cache: SessionCache) -> None:
         """Make the cache read again the records in which the plugin has left a change during this session."""
         for effects in self._effects.values():
-            cache.stale.update(effects.stale_jobs)
+            for key in effects.stale_jobs:
+                cache.job_changed(key)
             if effects.spoils_cache or effects.has_open_statement:
                 cache.drop()
 
