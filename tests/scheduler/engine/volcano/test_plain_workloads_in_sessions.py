@@ -9,6 +9,7 @@ from attrs import evolve
 from gangsched import Engine, Evict, replay_trace
 from gangsched.engine.model.decisions import SetGroupPhase
 from gangsched.engine.model.settings import SECOND
+from gangsched.why.state.next_jobs import order_once_freed
 from gangsched_framework.objects import QUEUE_NAME, PodStatus
 from gangsched_framework.testing import make_pod
 from tests.scheduler.engine.volcano.cluster import conf
@@ -117,6 +118,18 @@ def test_a_job_is_as_old_as_its_first_pod_even_if_that_has_gone():
     engine = engine.fork()
     engine.apply(node("n", 1))
     assert running(engine) == {"z": 1}
+
+
+def test_a_job_keeps_its_place_in_the_file_when_its_first_pod_ends():
+    jobs = [job(name, 1, one_gpu(name, **lasting(60)), scheduling=None, completions=2) for name in "za"]
+    replay = replay_trace(jobs, [node("n", 1)], config=conf("allocate", "predicates"), quiet=True)
+    in_order = sorted(replay.pods, key=lambda row: row["finished"])
+    assert [row["pod"].removeprefix("default/")[0] for row in in_order] == list("zzaa")
+
+
+def test_the_next_jobs_are_the_waiting_pods():
+    engine = ran(NODE, workload("StatefulSet", "db", 10))
+    assert order_once_freed(engine) == ["pod/default/db-8", "pod/default/db-9"]
 
 
 def test_nothing_is_kept_of_workloads_that_have_gone():
