@@ -7,6 +7,7 @@ from attrs import evolve
 
 from gangsched import Engine, Scheduler, load_config, make_node, make_pod, make_queue
 from gangsched_plugins.default_registry import default_registry
+from gangsched_queue.on_release.queue_order import QueueOrder
 from tests.call_counts import calls_of
 
 
@@ -76,6 +77,20 @@ def test_the_lanes_of_a_busy_queue_stay_in_the_tree():
     engine.apply(pod("first", "busy", gpu=1), pod("second", "busy", gpu=1), pod("large", "idle", gpu=2))
     engine.run()
     assert list(engine.core.queue.waiting.backlog.order.lanes.held_back) == ["idle"]
+
+
+def test_the_queues_of_a_department_at_its_limit_cost_about_as_much_as_without_holding_back(monkeypatch):
+    def calls():
+        engine = Engine(policy="drf", plugins=["Capacity"], plugin_args={"Capacity": {"hierarchical": True}})
+        engine.apply(nodes(4), make_queue("lab").capability(gpu=20).deserved(gpu=20).obj())
+        engine.apply(make_queue(f"u{at}").parent("lab").obj() for at in range(40))
+        engine.apply(pod(f"job-{at:03}", f"u{at % 40}", gpu=1, cpu=1 + at // 40) for at in range(200))
+        engine.run()
+        return calls_for_ends(engine, [f"job-{at:03}" for at in range(20)])
+
+    holding_back = calls()
+    monkeypatch.setattr(QueueOrder, "hold_back", lambda *_: None)
+    assert holding_back < 1.2 * calls()
 
 
 def test_a_job_that_is_held_back_is_listed_in_order_and_can_be_deleted():
