@@ -246,6 +246,17 @@ def test_a_preempted_job_returns_although_its_class_was_deleted(first):
     assert bound(engine) == {"a": 1}
 
 
+def test_an_admitted_job_of_an_older_checkpoint_outlives_its_class():
+    engine = cluster(queue("x", 1, **PREEMPTS), CLASSES)
+    bound(engine, job("a", "x", priority=1))
+    [workload] = engine.api_server.controllers.kueue.members.workloads.values()
+    workload.found_class = ""  # as 1.12.0 saved it
+    engine.delete(priority_class(1))
+    assert bound(engine, job("b", "x", priority=9)) == {"b": 1}
+    engine.delete("job/b")
+    assert bound(engine) == {"a": 1}
+
+
 def test_a_job_that_grows_is_a_new_workload_and_needs_its_class():
     engine = cluster(queue("x", 4), CLASSES)
     bound(engine, job("a", "x", priority=5, completions=9))
