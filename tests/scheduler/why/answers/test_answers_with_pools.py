@@ -30,8 +30,9 @@ FULL_POOL = pool(max=1), member("m") | {"spec": {"unschedulable": True}}, pod("o
     ],
 )
 def test_a_job_that_would_fit_a_new_node_of_a_full_pool_lacks_capacity(own, state):
+    verb = "needs" if state == "unseen" else "waits for"  # no pool adds a node for an unseen pod
     assert only_answer(*FULL_POOL, own).brief == (
-        f"capacity (autoscaler: {state}): it waits for a node of the pool gpu. On the nodes that exist:"
+        f"capacity (autoscaler: {state}): it {verb} a node of the pool gpu. On the nodes that exist:"
         " needs 1 pod of 8 GPUs; 0 fit. Ruled out: 1 node by a cordon (spec.unschedulable)."
     )
 

@@ -55,11 +55,16 @@ def test_a_gang_with_a_launcher_lacks_capacity_while_its_pool_boots(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("cluster", "whom"),
-    [([pool()], "it"), ([pool(max=1), member("m"), pod("old", nodeName="m")], "its pod g-1")],
+    ("cluster", "sizes", "whom"),
+    [
+        ([pool(), node("cpu", 0)], (9, 9), "it"),
+        ([pool()], (8, 9), "its pod g-1"),
+        ([pool(max=1)], (8, 8, 9), "its pod g-2"),
+        ([pool(max=1), member("m"), pod("old", nodeName="m")], (8, 9), "its pod g-1"),
+    ],
 )
-def test_no_maximum_is_blamed_if_a_needed_pod_fits_no_pool(cluster, whom):
-    answer = settled(*cluster, *gang(8, 9)).why("g")
+def test_no_maximum_is_blamed_if_a_needed_pod_fits_no_pool(cluster, sizes, whom):
+    answer = settled(*cluster, *gang(*sizes)).why("g")
     assert (answer.cause, answer.autoscaler.text) == ("pod-too-large", f"No pool that can grow has nodes for {whom}.")
 
 
@@ -69,6 +74,15 @@ def test_an_optional_child_that_no_pool_serves_does_not_hide_the_pool_of_the_nee
     full = pool(max=1), member("m"), pod("old", nodeName="m")
     answer = settled(*full, node("other"), root, *children).why("t")
     assert (answer.cause, answer.autoscaler.state) == ("capacity", "at-limit")
+
+
+def test_a_child_that_the_end_of_its_sibling_starts_is_in_no_deadlock():
+    children = *gang(8, name="a", parent="t", restartPolicy="Never"), *gang(8, 8, name="b", parent="t")
+    engine = settled(pool(max=2), composite("t", 1), *children)
+    assert engine.why("b").autoscaler.text == "The pools that have nodes for it are at their maximum."
+    engine.finish("pod/a-0")
+    engine.run()
+    assert "default/b-0" in engine.bindings
 
 
 def test_a_job_that_selects_a_full_pool_starts_as_forecast():
