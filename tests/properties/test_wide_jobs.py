@@ -30,6 +30,9 @@ class Story:
     def __init__(self, seed):
         self.draw = Random(seed)
         config = configuration(self.draw)
+        if seed % 3 == 2:  # a job then evicts for all its pods
+            [gang] = [plugin for tier in config["tiers"] for plugin in tier["plugins"] if plugin["name"] == "gang"]
+            gang["enableJobStarving"] = False
         self.engine = Engine(config)
         self.plain = Engine(config, accelerators=False)
         self.seen = Counter()

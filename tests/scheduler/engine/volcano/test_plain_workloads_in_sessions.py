@@ -2,6 +2,7 @@
 
 from collections import Counter
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from attrs import evolve
@@ -9,6 +10,7 @@ from attrs import evolve
 from gangsched import Engine, Evict, replay_trace
 from gangsched.engine.model.decisions import SetGroupPhase
 from gangsched.engine.model.settings import SECOND
+from gangsched.engine.volcano.actions import reclaim
 from gangsched.why.state.next_jobs import order_once_freed
 from gangsched_framework.objects import QUEUE_NAME, PodStatus
 from gangsched_framework.testing import make_pod
@@ -120,6 +122,17 @@ def test_a_job_is_as_old_as_its_first_pod_even_if_that_has_gone():
     assert running(engine) == {"z": 1}
 
 
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "Job"])
+def test_a_workload_that_is_deleted_and_applied_again_loses_its_age(kind):
+    first = workload(kind, "z", 1)
+    engine = ran(node("n", 1), first)
+    engine.run_until(10 * SECOND)
+    engine.apply(workload("StatefulSet", "older", 1))
+    engine.run_until(20 * SECOND)
+    engine.delete(first)
+    assert running(then(engine, first)) == {"older": 1}
+
+
 def test_a_job_keeps_its_place_in_the_file_when_its_first_pod_ends():
     jobs = [job(name, 1, one_gpu(name, **lasting(60)), scheduling=None, completions=2) for name in "za"]
     replay = replay_trace(jobs, [node("n", 1)], config=conf("allocate", "predicates"), quiet=True)
@@ -183,6 +196,14 @@ def test_gang_stops_reclaim_at_one_pod_unless_the_advice_of_why_is_followed(firs
     assert ("let plugin priority decide" in answer) == ("priority" not in first_tier)
     advised = reclaiming("priority gang conformance", enableJobStarving=False)
     assert running(then(advised, late)) == {"web": 4, "api": 4}
+
+
+def test_a_job_that_may_evict_for_all_its_pods_tries_only_one_of_the_equal_ones(monkeypatch):
+    attempts = Mock(wraps=reclaim._reclaim)
+    monkeypatch.setattr(reclaim, "_reclaim", attempts)
+    engine = then(reclaiming(enableJobStarving=False), workload("Deployment", "api", 200, "y"))
+    assert running(engine) == {"web": 4, "api": 4}
+    assert attempts.call_count < 30
 
 
 def test_why_does_not_blame_gang_if_its_limit_is_lifted():

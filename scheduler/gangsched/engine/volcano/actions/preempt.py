@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from functools import partial
 
-from gangsched.engine.volcano.actions.common import by_queue, in_order, in_task_order, is_starving
+from gangsched.engine.volcano.actions.common import by_queue, in_order, is_starving, pending_in_order
 from gangsched.engine.volcano.actions.eviction import NEVER, NO_VICTIMS, evict_for_job, evict_on_node
 from gangsched.engine.volcano.search import Search
 from gangsched_framework.status import Code, Status
@@ -48,7 +48,7 @@ def _nominated_at_limit(session: Session, starving: Mapping[QueueInfo, list[JobI
 
 def _preempt_inside(session: Session, search: Search, job: JobInfo) -> None:
     """Pipeline the job's tasks until one fails. As in Volcano, each is committed without regard to the gang."""
-    for task in in_task_order(session, job.pending_tasks()):
+    for task in pending_in_order(session, search, job):
         statement = Statement(session)
         if _preempt(session, search, statement, task, inside_job=True) is not None:
             break
