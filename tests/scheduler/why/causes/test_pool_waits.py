@@ -85,6 +85,12 @@ def test_a_child_that_the_end_of_its_sibling_starts_is_in_no_deadlock():
     assert "default/b-0" in engine.bindings
 
 
+def test_a_sibling_on_a_node_that_the_child_cannot_use_hides_no_deadlock():
+    elsewhere = gang(0, name="a", parent="t", restartPolicy="Never", nodeName="cpu")
+    engine = settled(pool(max=1), node("cpu", 0), composite("t", 1), *elsewhere, *gang(8, 8, name="b", parent="t"))
+    assert engine.why("b").autoscaler.text.startswith("Deadlock with a pool")
+
+
 def test_a_job_that_selects_a_full_pool_starts_as_forecast():
     first, second = (job(name, seconds=3600, **IN_POOL) for name in "ab")
     engine = loaded(pool(max=1), node("other"), first, second, finish_by_duration=True, idle=True)
