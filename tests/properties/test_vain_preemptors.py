@@ -144,6 +144,10 @@ def test_a_replay_equals_that_of_the_plain_engine(seed):
     assert few <= many
 
 
+def test_the_causes_of_a_tree_whose_first_rack_was_full_equal_those_of_the_plain_engine():
+    test_a_replay_equals_that_of_the_plain_engine(77)
+
+
 def test_the_random_replays_evict_and_have_retries_to_skip():
     events, options = random_replay(0)
 
