@@ -122,3 +122,20 @@ def stored(engine, kind, key):
 def devices_of(engine, name):
     allocation = stored(engine, ResourceClaim, f"default/{name}").allocation
     return allocation and " ".join("/".join(device.id[1:]) for device in allocation.devices)
+
+
+def shared_volume(name="data", namespace="default"):
+    """A volume that rules out no node, and its bound claim."""
+    volume = f"{namespace}-{name}"
+    reference = {"namespace": namespace, "name": name}
+    meta = {"namespace": namespace, "annotations": {"pv.kubernetes.io/bind-completed": "yes"}}
+    bound = {"status": {"phase": "Bound"}}
+    return [
+        pv(volume, storageClassName="", accessModes=["ReadWriteMany"], claimRef=reference) | bound,
+        pvc(name, of="", mode="ReadWriteMany", meta=meta, volumeName=volume) | bound,
+    ]
+
+
+def mounts(name):
+    """The field of a pod's spec that names this claim."""
+    return {"volumes": [{"name": name, "persistentVolumeClaim": {"claimName": name}}]}
