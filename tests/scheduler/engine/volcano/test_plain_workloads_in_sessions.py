@@ -198,6 +198,31 @@ def test_gang_stops_reclaim_at_one_pod_unless_the_advice_of_why_is_followed(firs
     assert running(then(advised, late)) == {"web": 4, "api": 4}
 
 
+LIMIT_OF_GANG = (
+    "plugin gang lets a job evict only until it has its minimum; to lift that limit, set enableJobStarving: false on "
+    "that plugin."
+)
+NOBODY_IN_ITS_QUEUE = "No preempt: no other job runs in its queue."
+NOBODY_ELSEWHERE = "No reclaim: no job runs in another queue."
+
+
+@pytest.mark.parametrize(
+    ("queues_of_others", "said"),
+    [
+        ("", f"{NOBODY_IN_ITS_QUEUE} {NOBODY_ELSEWHERE}"),
+        ("x", f"No preempt: {LIMIT_OF_GANG} {NOBODY_ELSEWHERE}"),
+        ("y", f"{NOBODY_IN_ITS_QUEUE} No reclaim: {LIMIT_OF_GANG}"),
+        ("xy", f"No preempt or reclaim: {LIMIT_OF_GANG}"),
+    ],
+    ids=["alone", "its queue", "another queue", "both"],
+)
+def test_why_advises_to_lift_the_limit_of_gang_once_and_only_where_another_job_runs(queues_of_others, said):
+    config = conf("enqueue, allocate, preempt, reclaim", "priority gang conformance", "drf predicates proportion")
+    others = [workload("Deployment", f"in-{name}", 1, name) for name in queues_of_others]
+    engine = then(ran(NODE, queue("x"), queue("y"), *others, config=config), workload("Deployment", "web", 10, "x"))
+    assert engine.why("deployment/web").preemption == said
+
+
 def test_a_job_that_may_evict_for_all_its_pods_tries_only_one_of_the_equal_ones(monkeypatch):
     attempts = Mock(wraps=reclaim._reclaim)
     monkeypatch.setattr(reclaim, "_reclaim", attempts)

@@ -59,6 +59,29 @@ def test_an_optional_child_that_takes_the_room_of_the_needed_ones_is_named():
     assert sorted(engine.bindings) == ["default/b-0", "default/c-0"]
 
 
+def role(name, replicas):
+    """It needs one of its replicas, each of which fills two nodes."""
+    return tree(name, 1, *(gang(f"{name}-{at}", 8, 8) for at in range(replicas)))
+
+
+def test_a_spare_replica_is_named_and_not_the_gang_whose_room_it_takes():
+    nodes = [node(f"n{at}") for at in range(5)]
+    answer = engine_with(nodes, tree("t", 2, role("decode", 2), role("prefill", 1))).why("t")
+    assert answer.summary == (
+        "needs 4 pods of 8 GPUs, which would fit, but the scheduler first places decode-1-1, which it can do without, "
+        "and leaves no node for prefill-0-1."
+    )
+    assert any("childOrder: name" in line for line in answer.details)
+
+
+def test_no_order_is_advised_if_each_role_has_a_spare_replica():
+    nodes = [node(f"n{at}") for at in range(5)]
+    answer = engine_with(nodes, tree("t", 2, role("decode", 2), role("prefill", 2))).why("t")
+    (line,) = (line for line in answer.details if "childOrder" in line)
+    assert line.endswith("and takes no choice back.")
+    assert not any("childOrder" in remedy.text for remedy in answer.remedies)
+
+
 def test_no_order_is_blamed_if_the_needed_children_do_not_fit():
     answer = engine_with(node("n"), tree("t", 2, gang("a", 6), gang("b", 5), gang("c", 5))).why("t")
     assert "childOrder" not in str(answer)

@@ -1,13 +1,17 @@
-"""``why`` calls a wait beside a Pool a deadlock only if no job's end can start the job."""
+"""``why``, ``run`` and a replay call a wait beside a Pool a deadlock only if no job's end can start the job."""
+
+import json
 
 import pytest
 
+from gangsched import replay_trace
 from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import QUEUE_NAME
 from tests.pool_manifests import job, member, pool
+from tests.scheduler.cli.command import gangsched
 from tests.scheduler.host.pool_runs import settled, stuck
 from tests.scheduler.why.launchers import TOLERANT, tainted, with_launcher
-from tests.scheduler.why.manifests import GPU, loaded, node, pod, queue, vcjob
+from tests.scheduler.why.manifests import GPU, as_list, loaded, node, pod, queue, vcjob
 from tests.scheduler.why.readings import gang
 
 FULL = pool(max=2), member("m1"), member("m2")
@@ -102,3 +106,39 @@ def test_a_launcher_with_room_needs_no_pool_while_its_queue_holds_the_gang():
     rival = pod("a-first", meta={"annotations": IN_QUEUE}, **TOLERANT)
     cluster = tainted(max=1), node("n"), queue("a", capability={GPU: 8})
     assert settled(*cluster, old, rival, root, *pods, policy="proportion").why("g").autoscaler.text == AT_MAXIMUM
+
+
+SERVICE = pod("service", nodeName="m1", restartPolicy="Always")
+
+
+@pytest.mark.parametrize(
+    ("objects", "is_deadlock"),
+    [
+        pytest.param([pod("old", nodeName="m1"), *gang(8, 8)], False, id="busy"),
+        pytest.param([pod("old", nodeName="m1"), *gang(8, 8, 8)], True, id="too large"),
+        pytest.param([SERVICE, *gang(8, 8)], True, id="nothing ends"),
+        pytest.param([SERVICE, pod("old", 0, nodeName="m2"), *gang(8, 8)], True, id="a service leaves too little"),
+    ],
+)
+def test_run_reports_no_deadlock_in_a_pool_that_is_only_busy(objects, is_deadlock):
+    result = gangsched("run", "-f", "-", "-o", "json", stdin=as_list([*FULL, *objects]))
+    found = [(each["kind"], each["jobs"]) for each in json.loads(result.stdout)["poolDeadlocks"]]
+    assert found == ([("at-maximum", ["podgroup/default/g"])] if is_deadlock else [])
+
+
+def test_run_names_only_the_gang_that_no_end_helps():
+    gangs = *gang(1, 8, name="fits"), *gang(1, 8, 8, 8, name="huge")
+    objects = [*FULL, pod("old", nodeName="m1"), *gangs]
+    result = gangsched("run", "-f", "-", "-o", "json", stdin=as_list(objects))
+    assert [each["jobs"] for each in json.loads(result.stdout)["poolDeadlocks"]] == [["podgroup/default/huge"]]
+
+
+@pytest.mark.parametrize(
+    ("pods", "later", "deadlocks"),
+    [(3, [{"t": 36_000, "delete": "podgroup/old"}], 0), (9, [{"t": 36_000, "delete": "podgroup/old"}], 1), (3, [], 1)],
+    ids=["a later end", "too large", "the whole trace"],
+)
+def test_a_replay_that_is_cut_reports_no_deadlock_in_a_busy_pool(pods, later, deadlocks):
+    events = [{"t": 0, "add": gang(6, 6, name="old")}, {"t": 600, "add": gang(*[2] * pods, name="new")}, *later]
+    run = replay_trace([{"gangsched_trace": 1}, *events], pool="0..2x8gpu", until="2h", quiet=True)
+    assert [each["kind"] for each in run.summary.get("pool_deadlocks", ())] == ["at-maximum"] * deadlocks
