@@ -1,0 +1,94 @@
+"""Deletes a workload that has ended after its ``ttlSecondsAfterFinished``, and warns where that is not modelled."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from gangsched.host.lifecycle import Lifecycle
+from gangsched.host.server.targets import Deletion
+from gangsched.host.time.timers import Timers
+from gangsched.manifests.workloads.deadlines import Ttl, ttl_of
+from gangsched_framework.durations import SECOND
+
+TTL = "ttlSecondsAfterFinished"
+
+
+class Ttls:
+    """Workloads are keyed by ``Kind/namespace/name``. ``delete`` carries out a deletion, as for a user."""
+
+    def __init__(
+        self,
+        lifecycle: Lifecycle,
+        *,
+        delete: Callable[[Deletion], None],
+        warn: Callable[[str], None],
+        may_stop_pods: Callable[[], bool],
+        has_pods: Callable[[str], bool],
+    ) -> None:
+        self._workloads = lifecycle.workloads
+        self._kind_of = lifecycle.workloads.kinds.of_key
+        self._victims = lifecycle.victims
+        self._delete = delete
+        self._warn = warn
+        self._may_stop_pods = may_stop_pods
+        self._has_pods = has_pods
+        self.timers = Timers()
+
+    def start(self, key: str) -> None:
+        """Set the timer of an ended workload. Call this again after an edit, which may change the TTL."""
+        seconds = self._seconds_to_live(key)
+        if seconds is not None:
+            self.timers.set(key, self._workloads.ends[key].time + seconds * SECOND)
+            return
+        self.timers.cancel(key)
+        if self._kind_of(key)._follows_ttl or not self._may_stop_pods():
+            return
+        ttl = ttl_of(self._workloads.manifest(key))
+        if ttl is not None and self._has_pods(key):
+            self._warn(f"{key}: its {ttl.field} is not modelled, so its remaining pods stay")
+
+    def lacks_timer(self, key: str) -> bool:
+        """Whether an ended workload has a TTL that does not run, as in the checkpoint of a release that ignored it."""
+        return key not in self.timers.times and self._seconds_to_live(key) is not None
+
+    def delete_expired(self, now: int) -> None:
+        while self.timers.times and (key := self.timers.take_due(now)) is not None:
+            self._delete_with_groups(key)
+
+    def warn_if_ignored(self, key: str, ttl: Ttl, now: int) -> None:
+        """Warn if a cluster may have deleted an ended workload by now, although it still exists here."""
+        if self._may_be_resumed(key):
+            return
+        end = self._workloads.ends.get(key)
+        if end is None or end.time + ttl.seconds * SECOND <= now:
+            where = "for a cluster's Job" if self._kind_of(key)._follows_ttl else "for this kind"
+            self._warn(f"{key}: {ttl.field} is not modelled {where}, so it still exists and does not run again")
+
+    def _seconds_to_live(self, key: str) -> int | None:
+        """Return the TTL of an ended workload, or None if none deletes it here."""
+        applied = self._workloads.applied.get(key)
+        ttl = None if applied is None else ttl_of(applied.manifest)
+        if ttl is None:
+            return None
+        is_deleted = self._kind_of(key)._follows_ttl and self._may_stop_pods() and not self._may_be_resumed(key)
+        return ttl.seconds if is_deleted else None
+
+    def _may_be_resumed(self, key: str) -> bool:
+        end = self._workloads.ends.get(key)
+        return end is not None and end.how.rule in self._kind_of(key)._resumable_ends
+
+    def _delete_with_groups(self, key: str) -> None:
+        """Delete the workload with its pods and groups. Only the note of how it has ended stays."""
+        workloads = self._workloads
+        failed = self._victims.effects.failed
+        applied = workloads.applied[key]
+        workloads.note_removal(key, TTL, applied=applied)
+        end = workloads.ends[key]
+        failure = failed.get(key)
+        names = workloads.removed_names.patterns_of(key)
+        self._delete(Deletion(workloads.existing(applied.objects)[::-1], [key]))
+        workloads.ends[key] = end
+        workloads.removed_by[key] = TTL
+        workloads.removed_names.add_patterns(key, names)
+        if failure is not None:
+            failed[key] = failure
