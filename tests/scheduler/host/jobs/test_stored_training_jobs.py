@@ -1,0 +1,43 @@
+"""The training jobs in a checkpoint of 1.13.0 keep their pods, and then follow today's rules."""
+
+from pathlib import Path
+
+import pytest
+
+from gangsched import Engine
+from tests.scheduler.host.running import at, created, then, uids
+from tests.scheduler.why.manifests import node, template, with_meta
+from tests.training_manifests import EXCLUSIVE_JOBS, job_set, replicated
+
+
+@pytest.fixture
+def engine():
+    return Engine.load(Path(__file__).parent / "stored" / "training-1.13.0.json.gz")
+
+
+def pods_of(engine, job):
+    return [name for name in created(engine) if name.startswith(job)]
+
+
+def test_the_ttl_removes_the_pods_of_a_failed_job(engine):
+    assert len(pods_of(at(engine, 3599), "failed")) == 2
+    assert (pods_of(at(engine, 4000), "failed"), engine.job_state("pytorchjob/failed")) == ([], "failed")
+
+
+def test_a_masters_success_ends_its_job(engine):
+    engine.finish("running-master-0")
+    assert (pods_of(engine, "running"), engine.job_state("pytorchjob/running")) == ([], "complete")
+
+
+def test_an_exclusive_job_set_takes_a_new_label(engine):
+    workers = replicated("w", 2, template(1), {"backoffLimit": 9})
+    manifest = job_set(workers, name="exclusive", annotations=EXCLUSIVE_JOBS)
+    before = uids(engine)
+    assert uids(then(engine, with_meta(manifest, labels={"team": "x"}))) == before
+
+
+def test_a_step_that_had_started_out_of_order_runs_on(engine):
+    engine.evict(pods_of(engine, "ordered-w")[0])
+    engine.run()
+    assert sum("ordered" in key for key in engine.bindings) == 2
+    assert sum("ordered" in key for key in then(engine, node("large", 16)).bindings) == 3

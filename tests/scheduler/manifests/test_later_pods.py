@@ -1,0 +1,96 @@
+"""A dump gains the pods that its controllers create once a pending pod has a node."""
+
+import pytest
+
+from tests.scheduler.host.running import places, ran, then
+from tests.scheduler.why.manifests import dumped, node, template, with_meta
+from tests.training_manifests import (
+    EXCLUSIVE_GROUPS,
+    EXCLUSIVE_JOBS,
+    IN_ORDER,
+    after,
+    dumped_group,
+    dumped_job,
+    job_set,
+    leader_worker_set,
+    racks,
+    replicated,
+)
+
+WHOLE_NODE = template(8)
+LEADER = replicated("l", 1, WHOLE_NODE)
+EXCLUSIVE = job_set(replicated("l", 3, WHOLE_NODE), annotations=EXCLUSIVE_JOBS)
+ORDERED = job_set(LEADER, replicated("w", 2, WHOLE_NODE), startupPolicy=IN_ORDER)
+LEADER_READY = leader_worker_set(WHOLE_NODE, WHOLE_NODE, startupPolicy="LeaderReady")
+
+
+def with_pending_leader(manifest):
+    if manifest["kind"] == "LeaderWorkerSet":
+        return dumped_group(manifest, [""])
+    return [dumped(manifest), *dumped_job(manifest, "l", {0: ""})]
+
+
+def counts(engine):
+    """How many pods have a node, and how many there are."""
+    return sum(map(bool, places(engine).values())), len(places(engine))
+
+
+@pytest.mark.parametrize(
+    "manifest",
+    [
+        EXCLUSIVE,
+        ORDERED,
+        job_set(LEADER, replicated("m", 1, WHOLE_NODE, dependsOn=after("l")), replicated("w", dependsOn=after("m"))),
+        LEADER_READY,
+        leader_worker_set(WHOLE_NODE, WHOLE_NODE, annotations=EXCLUSIVE_GROUPS),
+    ],
+)
+def test_a_pending_leader_stands_for_all_pods(manifest):
+    engine = ran(node("cpu", 0), *with_pending_leader(manifest))
+    assert counts(engine) == (0, 3)
+    assert counts(then(engine, *racks(a=1))) == (1, 3)
+    assert counts(then(engine, *racks(a=3))) == (3, 3)
+
+
+def test_the_followers_stay_in_their_leaders_rack():
+    engine = ran(*racks(a=1), *with_pending_leader(EXCLUSIVE))
+    assert counts(then(engine, *racks(b=3))) == (1, 3)
+
+
+def test_why_advises_the_nodes_for_the_whole_job():
+    busy = node("a0", labels={"rack": "a"}, unschedulable=False)
+    other = dumped_job(job_set(LEADER, name="other"), "l", {0: "a0"})
+    engine = ran(busy, dumped(job_set(LEADER, name="other")), *other, *with_pending_leader(EXCLUSIVE))
+    [remedy] = [each for each in engine.why("jobset/j").remedies if each.kind == "add-nodes"]
+    assert remedy.count == 3
+    assert counts(then(engine, *racks(b=3))) == (4, 4)
+
+
+@pytest.mark.parametrize(
+    "manifest",
+    [
+        job_set(LEADER, replicated("w", 2)),
+        job_set(LEADER, replicated("w", 2, dependsOn=after("l", "Complete"))),
+        job_set(LEADER, replicated("w", 2, template(schedulingGates=[{"name": "a.b/c"}])), startupPolicy=IN_ORDER),
+        with_meta(LEADER_READY, labels={"kueue.x-k8s.io/queue-name": "team"}),
+    ],
+    ids=["no order", "after an end", "with a gate", "queued by Kueue"],
+)
+def test_no_pod_is_added(manifest):
+    assert counts(ran(node("cpu", 0), *with_pending_leader(manifest))) == (0, 1)
+
+
+def test_no_pod_is_added_beside_a_pod_group():
+    *others, leader = with_pending_leader(ORDERED)
+    leader["metadata"]["annotations"] = {"scheduling.k8s.io/group-name": "g"}
+    assert counts(ran(node("cpu", 0), *others, leader)) == (0, 1)
+
+
+def test_a_job_that_has_succeeded_does_not_run_again():
+    done = dumped_job(ORDERED, "w", {}, succeeded=2)
+    assert counts(ran(node("cpu", 0), *with_pending_leader(ORDERED), *done)) == (0, 1)
+
+
+def test_a_job_that_has_its_followers_gains_none():
+    job = dumped_job(EXCLUSIVE, "l", {0: "", 1: "a0", 2: "a1"})
+    assert counts(ran(*racks(a=2), dumped(EXCLUSIVE), *job)) == (2, 3)
