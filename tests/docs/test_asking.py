@@ -30,6 +30,7 @@ def among_the_examples(tmp_path, monkeypatch):
         ("guides/cluster.md#find-out-what-happened-to-a-job", [0, 0]),
         ("reference/why.md#a-job-that-would-fit", [0]),
         ("guides/cluster.md#try-a-change", [0]),
+        ("guides/cluster.md#will-a-rolling-update-get-stuck", [0, 0]),
     ],
 )
 def test_the_transcripts(page, exit_codes):
