@@ -9,10 +9,13 @@ from gangsched import Engine, replay_trace
 from gangsched.engine.accel.retries.pod_batch import PodBatch
 from gangsched.replay.playing.decision_log import OutcomeLog
 from tests.budget import seeds
+from tests.claim_manifests import RESOURCE, claim, gpus, manifest, mounts, shared_volume
 from tests.properties.test_idle_retries import HOSTNAME, NEVER_WITH_X
 from tests.properties.test_repeated_failures import NoXOnFirstNode, compare, config
+from tests.properties.test_what_rules_read import ByRack
 from tests.scheduler.engine.accel.retries.test_skipper import ORDERS, SECOND
 from tests.scheduler.replay.traces import add, delete, group, node, pod, update, write
+from tests.scheduler.why.manifests import with_meta
 
 SETUPS = [
     {},
@@ -236,3 +239,63 @@ def test_run_reports_each_pod_and_does_not_wait_for_a_skipped_one():
 
     assert [each.time for each in reports[:4]] == [3600 * SECOND] * 4
     assert engine.now == 3600 * SECOND
+
+
+def test_a_claim_of_the_same_name_in_another_namespace_is_another_claim():
+    engine = Engine(idle=True)
+    engine.apply(node("n0", "1"))
+    for namespace in ("default", "other"):
+        pods = [pod(f"p{at}", **mounts("data")) for at in range(4)]
+        engine.apply(shared_volume(namespace=namespace), [with_meta(each, namespace=namespace) for each in pods])
+    engine.run_until("20m")
+
+    engine.delete(shared_volume(namespace="other"))
+    engine.finish("pod/default/p0")
+    engine.run_until("40m")
+
+    messages = {key: each.condition("PodScheduled").message for key, each in engine.cluster.pods.items()}
+    assert "Insufficient cpu" in messages["default/p3"]
+    assert 'persistentvolumeclaim "data" not found' in messages["other/p3"]
+
+
+def test_a_pod_that_loses_its_device_claim_holds_no_other_back():
+    """Without the filter of DynamicResources, only its PreEnqueue tells these pods apart."""
+    only_fit = {"disabled": [{"name": "*"}], "enabled": [{"name": "NodeResourcesFit"}]}
+    plugins = dict.fromkeys(("preFilter", "filter", "preScore", "score"), only_fit)
+    engine = Engine(idle=True, **config(profiles=[{"plugins": plugins}]))
+    engine.apply(node("n0", "1"), pod("old", nodeName="n0"), manifest(RESOURCE, "DeviceClass", "gpu"), gpus("n0", 0))
+    for at in range(4):
+        engine.apply(claim(f"c{at}"), pod(f"p{at}", resourceClaims=[{"name": "gpu", "resourceClaimName": f"c{at}"}]))
+    engine.run_until("20m")
+
+    engine.delete(claim("c0"))
+    engine.finish("pod/old")
+    engine.run_until("2h")
+
+    assert engine.bindings == {"default/p1": "n0"}
+
+
+def test_a_users_column_key_may_tell_waiting_pods_apart_later():
+    barred = set()
+
+    class BarsSome(ByRack):
+        def allows(self, pod, rack):
+            return pod.name not in barred
+
+        def column_key(self, pod, table):
+            return self.allows(pod, "a")
+
+        def column_version(self, table):
+            return 0
+
+    plugins = {"multiPoint": {"enabled": [{"name": "BarsSome"}]}, "filter": {"enabled": [{"name": "BarsSome"}]}}
+    as_first_filter = config(profiles=[{"plugins": plugins}])
+    engine = Engine(idle=True, plugins=[BarsSome], **as_first_filter)
+    engine.apply(with_meta(node("n0", "1"), labels={"rack": "a"}), *(pod(f"p{at}") for at in range(5)))
+    engine.run_until("20m")
+
+    barred.add("p4")
+    engine.finish("pod/p0")
+    engine.run_until("40m")
+
+    assert "another rack" in engine.cluster.pods["default/p4"].condition("PodScheduled").message
