@@ -1,17 +1,20 @@
 """The script that rewrites docs/reference/performance.md."""
 
+import re
+
 import pytest
 
-from benchmarks import fair_sorts, job_tables, large_job, priorities
-from benchmarks.performance_page import CASES, TABLES, command, markdown, pages_with, rewritten
+from benchmarks import fair_sorts, job_tables, large_job, presets, priorities
+from benchmarks.performance_page import CASES, PAGE, TABLES, command, markdown, pages_with, rewritten
 from benchmarks.replays import event_trace
 from gangsched import replay_trace
 from gangsched.bench.cases import find
+from gangsched.config.policies import POLICIES
 from tests.properties.test_job_level_events import as_file
 
 
 def test_the_page_has_a_place_for_every_table():
-    markers = fair_sorts.MARKER, large_job.MARKER, priorities.MARKER, event_trace.MARKER
+    markers = fair_sorts.MARKER, large_job.MARKER, presets.MARKER, priorities.MARKER, event_trace.MARKER
     names = ("host", *markers, *(table.__name__ for table in TABLES))
     parts = {name: f"new {name}" for name in names}
 
@@ -25,6 +28,25 @@ def test_the_event_trace_that_the_page_times_takes_the_job_level_path(tmp_path):
     file = as_file(event_trace.events_of(job_tables.philly(50)), tmp_path)
 
     assert replay_trace(file, "64x8gpu", policy="drf", quiet=True).summary["path"] == "job-level"
+
+
+def test_the_page_times_every_preset():
+    table = PAGE.read_text(encoding="utf-8").partition(f"<!-- {presets.MARKER} -->")[2].partition("<!-- end -->")[0]
+
+    assert re.findall(r"^\| `(.+?)` \|", table, re.MULTILINE) == list(POLICIES)
+
+
+@pytest.mark.slow
+def test_the_presets_are_timed_on_both_clusters(tmp_path, monkeypatch):
+    pytest.importorskip("resource")
+    job_tables.write_csv(tmp_path / "jobs.csv", job_tables.philly(5))
+    monkeypatch.setattr(presets, "POLICIES", ["kueue-topology"])  # each run pays for Python's start-up
+
+    _, (policy, at_own_load, overloaded) = presets.rows(tmp_path / "jobs.csv")
+
+    assert policy == "`kueue-topology`"
+    assert float(at_own_load) > 0
+    assert float(overloaded) > 0
 
 
 def test_only_the_marked_part_changes():
