@@ -11,7 +11,8 @@ from gangsched import Engine
 from tests.budget import seeds
 from tests.tree_builders import gang, node, tree
 
-TREES_PER_SEED = 30
+SENTENCES_PER_SEED = 8
+MOST_TREES = 500
 
 
 @frozen
@@ -56,7 +57,7 @@ def called_optional(roles, least_roles, nodes):
 def test_a_tree_has_its_minimum_without_the_pods_that_why_calls_optional(seed):
     rng = random.Random(seed)
     checked = 0
-    for _ in range(TREES_PER_SEED):
+    for _ in range(MOST_TREES):
         roles = [draw_role(rng, name) for name in "abc"[: rng.randint(2, 3)]]
         least_roles = rng.randint(2, len(roles))
         sizes = sorted(role.least_replicas * role.least_pods for role in roles)
@@ -65,4 +66,6 @@ def test_a_tree_has_its_minimum_without_the_pods_that_why_calls_optional(seed):
         whole_roles = sum(role.has_minimum_without(optional) for role in roles)
         assert whole_roles >= least_roles, (roles, nodes, optional)
         checked += bool(optional)
-    assert checked >= 3
+        if checked == SENTENCES_PER_SEED:
+            break
+    assert checked == SENTENCES_PER_SEED

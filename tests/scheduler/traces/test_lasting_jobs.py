@@ -81,7 +81,7 @@ def test_a_service_need_only_last_through_the_days_that_until_leaves():
     assert arrival(events, until=2 * DAY * SECOND) == 0
 
 
-def test_load_moves_a_service_with_the_other_jobs():
+def test_load_still_divides_the_arrival_of_a_service_that_stays():
     assert arrival([add(HOUR, pod("s"))], load=2) == HOUR // 2
 
 
