@@ -3,7 +3,7 @@
 import pytest
 
 from gangsched.manifests.workloads.deployment import Deployment
-from tests.call_counts import calls_of
+from tests.call_counts import calls_of, lines_of
 from tests.rollout_manifests import (
     GANG_PER_GROUP,
     KINDS,
@@ -213,6 +213,16 @@ def test_an_old_group_that_waits_uses_up_max_unavailable():
     assert leaders(then(then(engine), groups("v2"))) == ["v1 waits", "v1", "v1"]
 
 
+def test_a_group_that_waits_already_is_replaced_beyond_max_unavailable():
+    engine = then(ran(*nodes(2), groups("v1")), groups("v2"))
+    assert leaders(engine) == ["v1", "v1 waits", "v2 waits"]
+
+
+def test_the_last_groups_get_only_the_surge_that_max_unavailable_does_not_cover():
+    engine = then(ran(*nodes(4), groups("v1", 2)), groups("v2", 2, surge=2, unavailable=1, **TOO_LARGE))
+    assert leaders(engine) == ["v1", "v2 waits", "v2 waits"]
+
+
 def test_a_further_template_replaces_a_running_surge_at_once():
     limits = {"surge": 1, "unavailable": 0}
     on_two_nodes = {"nodeSelector": {"pool": "new"}}
@@ -263,3 +273,11 @@ def calls_of_rollout(written, replicas):
 @pytest.mark.parametrize("replicas", [160, pytest.param(1000, marks=pytest.mark.slow)])
 def test_the_cost_of_a_rollout_is_linear(written, replicas):
     assert calls_of_rollout(written, replicas) < 4.2 * calls_of_rollout(written, replicas // 4)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_scale_pays_for_no_part_of_a_rollout(kind):
+    engine = ran(*nodes(8), service(kind, "v1"))
+    functions = lines_of(lambda: then(engine, service(kind, "v1", 4)))
+    assert "outdated_pods" in functions
+    assert functions.keys().isdisjoint(("Workloads.takes_steps", "new_rollout", "RolloutController._note"))
