@@ -12,7 +12,7 @@ from contextlib import suppress
 from attrs import evolve
 
 from gangsched.engine.scheduler import Scheduler
-from gangsched.host.jobs.rollout import Plan, same_group
+from gangsched.host.jobs.update_plan import Plan, same_group
 from gangsched.host.jobs.workloads import Workloads
 from gangsched.host.observer import Observer
 from gangsched.host.server.batches import Batch, planning
