@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
 from gangsched.manifests.workloads.job.pods import INDEX
+from gangsched.manifests.workloads.keys import JOB
 from gangsched_framework.objects import ClusterObject, Group, Pod
 
 _COUNTER = re.compile(r"[0-9]{5}$")
@@ -36,6 +37,12 @@ class RemovedNames:
         pattern = f"{name}-*-*" if is_indexed else f"{name}-"[:MAX_PREFIX] + "*"
         self.add_patterns(key, [f"{namespace}/{pattern}"])
 
+    def add_child_jobs(self, key: str, pods: Iterable[Pod]) -> None:
+        """Add the Jobs that stand between the workload and these pods, as in a JobSet."""
+        for pod in pods:
+            if pod.owner is not None and pod.owner != pod.workload and pod.owner[0] == JOB:
+                self.add_patterns(key, [_pattern_of_child_job(pod.namespace, pod.owner[1])])
+
     def add_patterns(self, key: str, patterns: Iterable[str]) -> None:
         for pattern in patterns:
             self._by_workload.setdefault(key, {})[pattern] = None
@@ -54,8 +61,17 @@ class RemovedNames:
         patterns = name, _COUNTER.sub("*", name), _INDEX_AND_COUNTER.sub("*-*", name)
         return next(filter(None, (self._workload_of.get(f"{namespace}/{each}") for each in patterns)), "")
 
+    def parent_of_job(self, namespace: str, name: str) -> str:
+        """Return the key of the workload that has had a Job of this name, or ''."""
+        return self._workload_of.get(_pattern_of_child_job(namespace, name), "")
+
     def export_state(self) -> dict[str, tuple[str, ...]]:
         return {key: tuple(patterns) for key, patterns in self._by_workload.items()}
+
+
+def _pattern_of_child_job(namespace: str, name: str) -> str:
+    """The kind keeps it apart from a pod or group of the same name."""
+    return f"{namespace}/{JOB}/{name}"
 
 
 def _pattern_of(obj: Pod | Group) -> str:

@@ -14,7 +14,10 @@ TTL = "ttlSecondsAfterFinished"
 
 
 class Ttls:
-    """Workloads are keyed by ``Kind/namespace/name``. ``delete`` carries out a deletion, as for a user."""
+    """Workloads are keyed by ``Kind/namespace/name``. ``delete`` carries out a deletion, as for a user.
+
+    ``stopped_at`` gives the time at which the host's clock was stopped for a question about now, or None.
+    """
 
     def __init__(
         self,
@@ -24,6 +27,7 @@ class Ttls:
         warn: Callable[[str], None],
         may_stop_pods: Callable[[], bool],
         has_pods: Callable[[str], bool],
+        stopped_at: Callable[[], int | None],
     ) -> None:
         self._workloads = lifecycle.workloads
         self._kind_of = lifecycle.workloads.kinds.of_key
@@ -32,13 +36,14 @@ class Ttls:
         self._warn = warn
         self._may_stop_pods = may_stop_pods
         self._has_pods = has_pods
+        self._stopped_at = stopped_at
         self.timers = Timers()
 
     def start(self, key: str) -> None:
         """Set the timer of an ended workload. Call this again after an edit, which may change the TTL."""
         seconds = self._seconds_to_live(key)
         if seconds is not None:
-            self.timers.set(key, self._workloads.ends[key].time + seconds * SECOND)
+            self.timers.set(key, self._by_host_clock(self._workloads.ends[key].time) + seconds * SECOND)
             return
         self.timers.cancel(key)
         if self._kind_of(key)._follows_ttl or not self._may_stop_pods():
@@ -51,8 +56,12 @@ class Ttls:
         """Whether an ended workload has a TTL that does not run, as in the checkpoint of a release that ignored it."""
         return key not in self.timers.times and self._seconds_to_live(key) is not None
 
+    def next_due(self) -> int | None:
+        due = self.timers.next_due()
+        return due if due is not None and due == self._by_host_clock(due) else None
+
     def delete_expired(self, now: int) -> None:
-        while self.timers.times and (key := self.timers.take_due(now)) is not None:
+        while (key := self.timers.take_due(self._by_host_clock(now))) is not None:
             self._delete_with_groups(key)
 
     def warn_if_ignored(self, key: str, ttl: Ttl, now: int) -> None:
@@ -63,6 +72,11 @@ class Ttls:
         if end is None or end.time + ttl.seconds * SECOND <= now:
             where = "for a cluster's Job" if self._kind_of(key)._follows_ttl else "for this kind"
             self._warn(f"{key}: {ttl.field} is not modelled {where}, so it still exists and does not run again")
+
+    def _by_host_clock(self, time: int) -> int:
+        """A dry run moves the core's time to each retry. A TTL that ran out on the way would free nodes for it."""
+        stopped_at = self._stopped_at()
+        return time if stopped_at is None else min(time, stopped_at)
 
     def _seconds_to_live(self, key: str) -> int | None:
         """Return the TTL of an ended workload, or None if none deletes it here."""
