@@ -118,6 +118,11 @@ SERVICE = pod("service", nodeName="m1", restartPolicy="Always")
         pytest.param([pod("old", nodeName="m1"), *gang(8, 8, 8)], True, id="too large"),
         pytest.param([SERVICE, *gang(8, 8)], True, id="nothing ends"),
         pytest.param([SERVICE, pod("old", 0, nodeName="m2"), *gang(8, 8)], True, id="a service leaves too little"),
+        pytest.param(
+            [node("other", unschedulable=True), SERVICE, pod("old", 0, nodeName="m2"), *gang(8, 8)],
+            True,
+            id="beside a node that it may not use",
+        ),
     ],
 )
 def test_run_reports_no_deadlock_in_a_pool_that_is_only_busy(objects, is_deadlock):
