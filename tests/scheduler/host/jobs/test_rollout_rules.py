@@ -150,7 +150,7 @@ def test_only_ordered_ready_waits_for_an_old_pending_pod(written, pods):
 
 def test_deleting_the_pending_pod_and_applying_again_frees_ordered_ready():
     engine = then(ran(*nodes(2), node("small", 4), stateful_set("v1")), stateful_set("v2", gpus=4))
-    assert "while web-2 is Pending, so delete that pod and apply the manifest again." in " ".join(
+    assert "while web-2 is Pending; if the new template would fit, delete that pod and apply" in " ".join(
         engine.why("web-2").details
     )
     engine.delete("pod/web-2")

@@ -7,7 +7,7 @@ from gangsched_framework.objects import Group, Pod
 
 MAY_SPLIT_ROOM = (
     "several groups without a gang start at once, so in a cluster their pods may split the free nodes and stall the "
-    "rollout; give each group a gang, or let maxSurge and maxUnavailable add up to 1"
+    "rollout; give each group a gang, or set maxSurge to 0 and maxUnavailable to 1"
 )
 
 
@@ -43,7 +43,8 @@ def _what_frees(rollout: Rollout, ordinal: int) -> str:
     replica = rollout.made[ordinal]
     name = first_pod(replica).name
     if rollout.limits.is_ordered and ordinal in rollout.old:
-        return f"OrderedReady replaces no pod while {name} is Pending, so delete that pod and apply the manifest again"
+        advice = "if the new template would fit, delete that pod and apply the manifest again"
+        return f"OrderedReady replaces no pod while {name} is Pending; {advice}"
     has_workers = sum(isinstance(obj, Pod) for obj in replica) > 1
     text = f"It goes on when {name} and its workers run" if has_workers else f"It goes on when {name} runs"
     if _running_old(rollout) and not rollout.limits.unavailable:
