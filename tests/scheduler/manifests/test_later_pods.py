@@ -52,6 +52,33 @@ def test_a_pending_leader_stands_for_all_pods(manifest):
     assert counts(then(engine, *racks(a=3))) == (3, 3)
 
 
+@pytest.mark.parametrize(
+    "manifest",
+    [
+        ORDERED,
+        job_set(LEADER, replicated("m", dependsOn=after("l")), replicated("a", dependsOn=after("m"))),
+        LEADER_READY,
+    ],
+)
+def test_deleting_the_pending_leader_starts_no_later_step(manifest):
+    *_, leader = dump = with_pending_leader(manifest)
+    engine = ran(node("cpu", 0), *dump).fork()
+    engine.delete(f"pod/{leader['metadata']['name']}")
+    assert counts(then(engine, *racks(a=3))) == (0, 0)
+
+
+def test_deleting_the_whole_workload_removes_the_later_steps():
+    engine = ran(node("cpu", 0), *with_pending_leader(ORDERED))
+    engine.delete("jobset/j")
+    assert counts(engine) == (0, 0)
+
+
+def test_the_real_pods_replace_the_added_ones():
+    engine = ran(node("cpu", 0), *with_pending_leader(EXCLUSIVE))
+    _, *pods = dumped_job(EXCLUSIVE, "l", {0: "a0", 1: "a1", 2: "a2"})
+    assert counts(then(engine, *racks(a=5), *pods)) == (3, 3)
+
+
 def test_the_followers_stay_in_their_leaders_rack():
     engine = ran(*racks(a=1), *with_pending_leader(EXCLUSIVE))
     assert counts(then(engine, *racks(b=3))) == (1, 3)
