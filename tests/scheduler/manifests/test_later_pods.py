@@ -60,11 +60,27 @@ def test_a_pending_leader_stands_for_all_pods(manifest):
         LEADER_READY,
     ],
 )
-def test_deleting_the_pending_leader_starts_no_later_step(manifest):
+@pytest.mark.parametrize("by", ["name", "manifest", "object"])
+def test_deleting_the_pending_leader_starts_no_later_step(manifest, by):
     *_, leader = dump = with_pending_leader(manifest)
     engine = ran(node("cpu", 0), *dump).fork()
-    engine.delete(f"pod/{leader['metadata']['name']}")
-    assert counts(then(engine, *racks(a=3))) == (0, 0)
+    name = leader["metadata"]["name"]
+    engine.delete({"name": f"pod/{name}", "manifest": leader, "object": engine.cluster.pods[f"default/{name}"]}[by])
+    assert counts(then(engine, *racks(a=3))) == (0, 2)
+
+
+def test_a_later_step_starts_if_its_leader_has_succeeded():
+    engine = ran(node("cpu", 0), *with_pending_leader(ORDERED))
+    engine.finish("j-l-0-0-abcde")
+    assert counts(then(engine, *racks(a=3))) == (2, 2)
+
+
+@pytest.mark.parametrize("manifest", [ORDERED, LEADER_READY])
+def test_applying_the_manifest_again_starts_all_after_that_deletion(manifest):
+    *_, leader = dump = with_pending_leader(manifest)
+    engine = ran(node("cpu", 0), *dump)
+    engine.delete(leader)
+    assert counts(then(engine, manifest, *racks(a=3))) == (3, 3)
 
 
 def test_deleting_the_whole_workload_removes_the_later_steps():

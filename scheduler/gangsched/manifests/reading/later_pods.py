@@ -25,6 +25,13 @@ from gangsched_framework.objects import Pod
 
 _ByController = dict[str, list[Pod]]
 """Pods by the name of their Job or StatefulSet."""
+_MARK = "#later"
+"""Ends the uid of each pod of a later step."""
+
+
+def is_of_later_step(pod: Pod) -> bool:
+    """Whether the pod was added to a dump because its step waits for a pending pod."""
+    return pod.uid.endswith(_MARK)
 
 
 def later_pods(context: Context, manifest: Raw, pods: Sequence[Pod]) -> list[Pod]:
@@ -100,7 +107,7 @@ def _later_steps(kind: WorkloadKind, pending: Sequence[Pod], uncreated: list[lis
     for members in uncreated:
         awaited = kind._created_after(members[0], facts.manifest)
         if not unready.isdisjoint(awaited):
-            later += members
+            later += (evolve(pod, uid=pod.uid + _MARK) for pod in members)
             unready.update(_keys_to_await(members[0]))
     return later
 
