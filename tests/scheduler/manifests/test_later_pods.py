@@ -3,7 +3,7 @@
 import pytest
 
 from tests.scheduler.host.running import places, ran, then
-from tests.scheduler.why.manifests import dumped, node, template, with_meta
+from tests.scheduler.why.manifests import dumped, node, quota, template, with_meta
 from tests.training_manifests import (
     EXCLUSIVE_GROUPS,
     EXCLUSIVE_JOBS,
@@ -67,6 +67,13 @@ def test_deleting_the_pending_leader_starts_no_later_step(manifest, by):
     name = leader["metadata"]["name"]
     engine.delete({"name": f"pod/{name}", "manifest": leader, "object": engine.cluster.pods[f"default/{name}"]}[by])
     assert counts(then(engine, *racks(a=3))) == (0, 2)
+
+
+def test_a_later_step_that_has_begun_goes_on_without_its_leader():
+    engine = then(ran(node("cpu", 0), quota(16), *with_pending_leader(ORDERED)), *racks(a=4))
+    assert counts(engine) == (2, 3)
+    engine.delete("pod/j-l-0-0-abcde")
+    assert counts(then(engine, quota(80))) == (2, 2)
 
 
 def test_a_later_step_starts_if_its_leader_has_succeeded():
