@@ -6,6 +6,9 @@ from attrs import evolve
 from gangsched import Engine, InputError, make_node, make_pod, make_pod_group, replay_trace
 from gangsched_framework.api import unschedulable
 from tests.kueue_manifests import template
+from tests.rollout_manifests import counts, deployment, nodes
+from tests.scheduler.host.running import ran, then
+from tests.scheduler.why.manifests import priority_class, vcjob
 
 NODE = make_node("n1").capacity(gpu=8, pods=110).obj()
 GANG = make_pod_group("gang").min_count(1).obj()
@@ -109,3 +112,22 @@ def test_a_label_of_its_own_lets_the_priority_class_of_a_suspended_job_come_late
     engine.apply(job_whose_template_names_a_queue({"app": "mine"}, suspend=False, priorityClassName="high"))
     engine.run()
     assert len(engine.bindings) == 1
+
+
+@pytest.mark.parametrize(
+    "fields, replaced", [({}, False), ({"unavailable": 1}, True), ({"strategy": {"type": "Recreate"}}, True)]
+)
+def test_recreate_or_max_unavailable_lets_a_template_reach_a_full_cluster(fields, replaced):
+    engine = ran(*nodes(3), deployment("v1"))
+    assert (counts(then(engine, deployment("v2", **fields))) == {"v2": 3}) == replaced
+
+
+@pytest.mark.parametrize("delete, runs_on", [([], True), (["vcjob/old"], False)])
+def test_deleting_and_adding_a_volcano_job_asks_about_its_next_run(delete, runs_on):
+    def job(name, priority):
+        return vcjob(name, 1, priorityClassName=priority)
+
+    classes = [priority_class(name, value) for value, name in enumerate(("low", "middle", "high"))]
+    engine = then(ran(*nodes(1), *classes, job("old", "high")), job("rival", "middle"))
+    started = engine.whatif(add=[job("old", "low")], delete=delete).document()["starts"]
+    assert ["rival" in each["job"] for each in started] == ([] if runs_on else [True])
