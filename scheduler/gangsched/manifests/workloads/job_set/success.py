@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig, items_at, text_at
@@ -27,34 +27,45 @@ def verdict(job_set: Raw | None, progress: Progress) -> Ending | None:
     if targets:
         roles = [role for role in roles if role.get("name") in targets]
     if text_at(policy, "operator") == "Any":
-        holds = any(_completion_of_each_job(roles, progress))
+        holds = any(_is_any_complete(role, progress) for role in roles)
     else:
         holds = bool(targets) and _are_all_complete(roles, progress)
     return _POLICY_HOLDS if holds else None
 
 
+def _is_any_complete(role: Raw, progress: Progress) -> bool:
+    existing = (replica for replica in _candidates(role, progress) if replica < _replicas(role))
+    return any(_is_complete(role, replica, progress) for replica in existing)
+
+
 def _are_all_complete(roles: Sequence[Raw], progress: Progress) -> bool:
-    needed = sum(_replicas(role) * _completions(role) for role in roles)
-    if not 0 < needed <= len(progress.done):  # without this, each pod's end would read all Jobs that have ended
+    if not any(_replicas(role) * _completions(role) for role in roles):
         return False
-    return all(_completion_of_each_job(roles, progress))
+    if any(len(_candidates(role, progress)) < _replicas(role) for role in roles):
+        return False
+    return all(_is_complete(role, replica, progress) for role in roles for replica in range(_replicas(role)))
 
 
-def _completion_of_each_job(roles: Sequence[Raw], progress: Progress) -> Iterator[bool]:
-    """Yield for each Job of these replicated jobs whether it is complete."""
-    for role in roles:
-        stem = f"{progress.name}-{text_at(role, 'name')}"
-        for replica in range(_replicas(role)):
-            yield _is_complete(f"{stem}-{replica}", role, progress)
+def _candidates(role: Raw, progress: Progress) -> Sequence[int]:
+    """Return the replicas that may be complete. Asking every Job after each pod's end would take quadratic time."""
+    completions = _completions(role)
+    if not completions:
+        return range(_replicas(role))
+    return progress.done.replicas_with(_stem(role, progress), completions)
 
 
-def _is_complete(job: str, role: Raw, progress: Progress) -> bool:
+def _is_complete(role: Raw, replica: int, progress: Progress) -> bool:
+    job = f"{_stem(role, progress)}-{replica}"
     if progress.has_pods(key_of(JOB, progress.namespace, job)):
         return False
     if dig(role, "template", "spec", "completionMode") == "NonIndexed":
         return len(progress.done.generated_from(f"{job}-")) >= _completions(role)
     indexes = reversed(range(_completions(role)))  # the highest tend to end last
     return all(progress.done.generated_from(f"{job}-{index}-") for index in indexes)
+
+
+def _stem(role: Raw, progress: Progress) -> str:
+    return f"{progress.name}-{text_at(role, 'name')}"
 
 
 def _replicas(role: Raw) -> int:
