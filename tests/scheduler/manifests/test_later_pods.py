@@ -76,6 +76,30 @@ def test_a_later_step_that_has_begun_goes_on_without_its_leader():
     assert counts(then(engine, quota(80))) == (2, 2)
 
 
+def test_a_later_step_that_begins_after_its_leaders_deletion_goes_on():
+    engine = then(ran(node("cpu", 0), quota(16), *with_pending_leader(ORDERED)), *racks(a=1))
+    engine.drain("a0")
+    engine.delete("pod/j-l-0-0-abcde")
+    assert counts(then(engine, quota(80), *racks(b=2))) == (2, 2)
+
+
+@pytest.mark.parametrize("manifest", [ORDERED, LEADER_READY])
+def test_a_step_that_a_quota_has_held_waits_for_its_deleted_leader_until_the_manifest_is_applied(manifest):
+    *_, leader = dump = with_pending_leader(manifest)
+    engine = then(ran(node("cpu", 0), quota(8), *dump), *racks(a=4))
+    assert counts(engine) == (1, 3)
+    engine.delete(leader)
+    assert counts(then(engine, quota(80))) == (0, 2)
+    assert counts(then(engine, manifest)) == (3, 3)
+
+
+def test_a_fork_agrees_after_a_success_that_follows_the_leaders_deletion():
+    engine = ran(node("cpu", 0), *with_pending_leader(ORDERED))
+    engine.delete("pod/j-l-0-0-abcde")
+    engine.finish("pod/j-w-0-0-00000")
+    assert [counts(then(each, *racks(a=4))) for each in (engine.fork(), engine)] == [(1, 1), (1, 1)]
+
+
 def test_a_later_step_starts_if_its_leader_has_succeeded():
     engine = ran(node("cpu", 0), *with_pending_leader(ORDERED))
     engine.finish("j-l-0-0-abcde")

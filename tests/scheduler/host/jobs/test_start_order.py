@@ -76,6 +76,17 @@ def test_a_step_that_has_begun_replaces_its_pod():
     assert bound(engine) == 2
 
 
+@pytest.mark.parametrize("policy", ["kube", "volcano"])
+def test_a_step_replaces_its_pod_as_soon_as_another_of_its_pods_gets_a_node(policy):
+    leader = replicated("l", 1, template(0, nodeSelector={"head": "yes"}), RETRIES)
+    engine = ran(HEAD, job_set(leader, replicated("w", 2, job=RETRIES), startupPolicy=IN_ORDER), policy=policy)
+    assert (len(created(engine)), bound(engine)) == (3, 2)
+    engine.drain("head")
+    engine.run()
+    assert (len(created(engine)), bound(engine)) == (2, 0)
+    assert bound(then(engine, NODE)) == 2
+
+
 @pytest.mark.parametrize("end", ["delete", "finish"])
 def test_a_step_starts_when_the_awaited_pod_ends_without_a_node(end):
     engine = ran(NODE, *ORDERED["InOrder"])
