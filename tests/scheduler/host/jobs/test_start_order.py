@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests import kueue_manifests
 from tests.call_counts import calls_of
 from tests.scheduler.host.running import created, places, ran, then
 from tests.scheduler.why.manifests import VOLCANO, conf, loaded, node, obj, template
@@ -139,3 +140,19 @@ def test_an_order_costs_little_with_many_jobs():
 
     calls()  # the first engine imports modules
     assert calls(startupPolicy=IN_ORDER) < 1.5 * calls()
+
+
+def test_a_binding_does_not_wake_the_rest_of_a_job_that_kueue_has_admitted_in_part():
+    def calls(pods):
+        engine = kueue_manifests.cluster(kueue_manifests.queue("q", pods // 2))
+        return calls_of(lambda: then(engine, kueue_manifests.job("j", "q", pods, minimum=1)))
+
+    calls(2)  # the first engine imports modules
+    assert calls(128) < 4 * calls(32)
+
+
+def test_a_deleted_job_set_leaves_no_step_behind():
+    engine = ran(HEAD, *ORDERED["InOrder"])
+    assert (len(created(engine)), bound(engine)) == (3, 1)
+    engine.delete("jobset/j")
+    assert engine.api_server.admission._waiting_in_step == {}
