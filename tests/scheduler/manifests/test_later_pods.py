@@ -106,12 +106,20 @@ def test_a_later_step_starts_if_its_leader_has_succeeded():
     assert counts(then(engine, *racks(a=3))) == (2, 2)
 
 
-@pytest.mark.parametrize("manifest", [ORDERED, LEADER_READY])
+@pytest.mark.parametrize("manifest", [ORDERED, LEADER_READY, EXCLUSIVE])
 def test_applying_the_manifest_again_starts_all_after_that_deletion(manifest):
     *_, leader = dump = with_pending_leader(manifest)
     engine = ran(node("cpu", 0), *dump)
     engine.delete(leader)
     assert counts(then(engine, manifest, *racks(a=3))) == (3, 3)
+    assert counts(then(engine, manifest)) == (3, 3)
+
+
+def test_a_follower_that_the_manifest_creates_again_joins_its_dumped_leader():
+    *_, follower = job = dumped_job(EXCLUSIVE, "l", {0: "a0", 1: "a1", 2: "a2"})
+    engine = ran(*racks(a=3, b=3), dumped(EXCLUSIVE), *job)
+    engine.delete(follower)
+    assert sorted(places(then(engine, EXCLUSIVE)).values()) == ["a0", "a1", "a2"]
 
 
 def test_deleting_the_whole_workload_removes_the_later_steps():
