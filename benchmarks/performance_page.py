@@ -78,7 +78,8 @@ def command(folder: Path, *arguments: str) -> tuple[str, str]:
     code, cpu, peak = map(float, done.stdout.split())
     if code not in (0, 1) or "Traceback" in done.stderr:  # 1 can mean that a job waits
         sys.exit(f"gangsched {' '.join(arguments)} failed:\n{done.stderr}")
-    return f"{cpu:.1f}", f"{peak / 1e6:,.0f}"
+    decimals = 1 if cpu >= 0.1 else 2
+    return f"{cpu:.{decimals}f}", f"{peak / 1e6:,.0f}"
 
 
 def cycles(folder: Path) -> Rows:
