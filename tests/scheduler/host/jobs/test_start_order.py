@@ -1,6 +1,7 @@
 """A JobSet or a LeaderWorkerSet creates a later step only when the earlier ones are ready."""
 
 import pytest
+from attrs import evolve
 
 from tests import kueue_manifests
 from tests.call_counts import calls_of
@@ -86,6 +87,12 @@ def test_a_step_replaces_its_pod_as_soon_as_another_of_its_pods_gets_a_node(poli
     engine.run()
     assert (len(created(engine)), bound(engine)) == (2, 0)
     assert bound(then(engine, NODE)) == 2
+
+
+def test_a_step_also_begins_with_a_pod_that_is_applied_with_its_node():
+    engine = ran(NODE, *ORDERED["InOrder"])
+    worker = engine.cluster.pods["default/j-w-0-0-00000"]
+    assert bound(then(engine, evolve(worker, node_name="n"))) == 2
 
 
 @pytest.mark.parametrize("end", ["delete", "finish"])
