@@ -46,7 +46,7 @@ class Ttls:
             self.timers.set(key, self._by_host_clock(self._workloads.ends[key].time) + seconds * SECOND)
             return
         self.timers.cancel(key)
-        if self._kind_of(key)._follows_ttl or not self._may_stop_pods():
+        if self._kind_of(key).follows_ttl or not self._may_stop_pods():
             return
         ttl = ttl_of(self._workloads.manifest(key))
         if ttl is not None and self._has_pods(key):
@@ -70,7 +70,7 @@ class Ttls:
             return
         end = self._workloads.ends.get(key)
         if end is None or end.time + ttl.seconds * SECOND <= now:
-            where = "for a cluster's Job" if self._kind_of(key)._follows_ttl else "for this kind"
+            where = "for a cluster's Job" if self._kind_of(key).follows_ttl else "for this kind"
             self._warn(f"{key}: {ttl.field} is not modelled {where}, so it still exists and does not run again")
 
     def _by_host_clock(self, time: int) -> int:
@@ -84,12 +84,12 @@ class Ttls:
         ttl = None if applied is None else ttl_of(applied.manifest)
         if ttl is None:
             return None
-        is_deleted = self._kind_of(key)._follows_ttl and self._may_stop_pods() and not self._may_be_resumed(key)
+        is_deleted = self._kind_of(key).follows_ttl and self._may_stop_pods() and not self._may_be_resumed(key)
         return ttl.seconds if is_deleted else None
 
     def _may_be_resumed(self, key: str) -> bool:
         end = self._workloads.ends.get(key)
-        return end is not None and end.how.rule in self._kind_of(key)._resumable_ends
+        return end is not None and end.how.rule in self._kind_of(key).resumable_ends
 
     def _delete_with_groups(self, key: str) -> None:
         """Delete the workload with its pods and groups. Only the note of how it has ended stays."""

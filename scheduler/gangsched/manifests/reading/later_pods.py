@@ -37,7 +37,7 @@ def is_of_later_step(pod: Pod) -> bool:
 def later_pods(context: Context, manifest: Raw, pods: Sequence[Pod]) -> list[Pod]:
     """Return the pods that wait for a pending one of the workload's dumped ``pods``. Raises InputError."""
     kind = context.kinds.of_manifest(manifest)
-    if not kind._has_start_order:
+    if not kind.has_start_order:
         return []
     pending = [pod for pod in pods if not (pod.node_name or pod.terminal or pod.deleting)]
     if not pending or not _takes_later_pods(kind, manifest, pods):
@@ -49,7 +49,7 @@ def later_pods(context: Context, manifest: Raw, pods: Sequence[Pod]) -> list[Pod
     existing = Counter(pod.owner[1] for pod in pods if pod.owner and pod.status.phase != "Failed")
     later = _take_followers(kind, pending, wanted, existing)
     # The model ends no pod, so it would start a step at once that waits for the end of another.
-    if not kind._waits_for_an_end(manifest, facts.manifest):
+    if not kind.waits_for_an_end(manifest, facts.manifest):
         uncreated = [members for controller, members in wanted.items() if not existing[controller]]
         later += _later_steps(kind, pending, uncreated, facts)
     has_gate = any(pod.scheduling_gates for pod in later)
@@ -105,7 +105,7 @@ def _later_steps(kind: WorkloadKind, pending: Sequence[Pod], uncreated: list[lis
     later: list[Pod] = []
     unready = {key for pod in pending for key in _keys_to_await(pod)}
     for members in uncreated:
-        awaited = kind._created_after(members[0], facts.manifest)
+        awaited = kind.created_after(members[0], facts.manifest)
         if not unready.isdisjoint(awaited):
             later += (evolve(pod, uid=pod.uid + _MARK) for pod in members)
             unready.update(_keys_to_await(members[0]))
@@ -113,5 +113,5 @@ def _later_steps(kind: WorkloadKind, pending: Sequence[Pod], uncreated: list[lis
 
 
 def _keys_to_await(pod: Pod) -> tuple[str, str]:
-    """Return the keys by which ``WorkloadKind._created_after`` may name the pod."""
+    """Return the keys by which ``WorkloadKind.created_after`` may name the pod."""
     return key_of("Pod", pod.namespace, pod.name), step_of(pod)

@@ -54,7 +54,7 @@ def test_a_template_that_fits_nowhere_stops_at_the_limits(replicas, limits, surg
 
 
 def test_a_deployment_has_one_replica_by_default():
-    assert Deployment._rollout_rule.limits({"spec": {}}, is_ordered=False).replicas == 1
+    assert Deployment.rollout_rule.limits({"spec": {}}, is_ordered=False).replicas == 1
 
 
 def test_the_surge_of_a_full_cluster_waits_for_a_node():
