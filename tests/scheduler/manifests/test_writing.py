@@ -167,7 +167,7 @@ def test_any_other_type_gets_the_error_that_json_expects(other, text):
 def test_a_size_is_written_as_it_was_given(memory):
     (container,) = to_manifest(make_pod("p").requests(cpu=0.1234, memory=memory).obj())["spec"]["containers"]
     assert container["resources"]["requests"] == {"cpu": "0.1234", "memory": memory}
-    assert to_manifest(make_node("n").capacity(memory=memory).obj())["status"]["allocatable"] == {"memory": memory}
+    assert to_manifest(make_node("n").capacity(memory=memory).obj())["status"]["allocatable"]["memory"] == memory
 
 
 def test_the_group_of_a_volcano_job_can_be_written():

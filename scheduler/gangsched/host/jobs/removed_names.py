@@ -7,7 +7,7 @@ completions, which a program may name although the Job has ended before it could
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator
 
 from gangsched.manifests.dumps.facts import has_server_uid
 from gangsched.manifests.reading.succeeded import MAX_PREFIX
@@ -20,39 +20,16 @@ _INDEX_AND_COUNTER = re.compile(r"[0-9]+-[0-9]{5}$")
 
 
 class RemovedNames:
-    """The names and patterns, as ``namespace/name``, of each workload that has lost objects in this way."""
+    """Finds the workload that has lost an object in this way. A pattern has the form ``namespace/name``."""
 
-    def __init__(self, saved: Mapping[str, Iterable[str]] | None = None) -> None:
-        self._by_workload: dict[str, dict[str, None]] = {}
+    def __init__(self) -> None:
         self._workload_of: dict[str, str] = {}
-        for key, patterns in (saved or {}).items():
-            self.add_patterns(key, patterns)
 
-    def add(self, key: str, objects: Iterable[ClusterObject]) -> None:
-        self.add_patterns(key, (_pattern_of(obj) for obj in objects if isinstance(obj, Pod | Group)))
+    def add(self, key: str, patterns: Iterable[str]) -> None:
+        self._workload_of.update(dict.fromkeys(patterns, key))
 
-    def add_pods_of_job(self, key: str, *, is_indexed: bool) -> None:
-        """Add the pattern of a Job's pods. A Job that is paused or complete has no pod to take it from."""
-        _, namespace, name = key.split("/")
-        pattern = f"{name}-*-*" if is_indexed else f"{name}-"[:MAX_PREFIX] + "*"
-        self.add_patterns(key, [f"{namespace}/{pattern}"])
-
-    def add_child_jobs(self, key: str, pods: Iterable[Pod]) -> None:
-        """Add the Jobs that stand between the workload and these pods, as in a JobSet."""
-        for pod in pods:
-            if pod.owner is not None and pod.owner != pod.workload and pod.owner[0] == JOB:
-                self.add_patterns(key, [_pattern_of_child_job(pod.namespace, pod.owner[1])])
-
-    def add_patterns(self, key: str, patterns: Iterable[str]) -> None:
+    def forget(self, key: str, patterns: Iterable[str]) -> None:
         for pattern in patterns:
-            self._by_workload.setdefault(key, {})[pattern] = None
-            self._workload_of[pattern] = key
-
-    def patterns_of(self, key: str) -> tuple[str, ...]:
-        return tuple(self._by_workload.get(key, ()))
-
-    def forget(self, key: str) -> None:
-        for pattern in self._by_workload.pop(key, ()):
             if self._workload_of.get(pattern) == key:
                 del self._workload_of[pattern]
 
@@ -65,8 +42,23 @@ class RemovedNames:
         """Return the key of the workload that has had a Job of this name, or ''."""
         return self._workload_of.get(_pattern_of_child_job(namespace, name), "")
 
-    def export_state(self) -> dict[str, tuple[str, ...]]:
-        return {key: tuple(patterns) for key, patterns in self._by_workload.items()}
+
+def patterns_of(objects: Iterable[ClusterObject]) -> list[str]:
+    return [_pattern_of(obj) for obj in objects if isinstance(obj, Pod | Group)]
+
+
+def pattern_of_pods(job_key: str, *, is_indexed: bool) -> str:
+    """The pattern of a Job's pods. A Job that is paused or complete has no pod to take it from."""
+    _, namespace, name = job_key.split("/")
+    pattern = f"{name}-*-*" if is_indexed else f"{name}-"[:MAX_PREFIX] + "*"
+    return f"{namespace}/{pattern}"
+
+
+def patterns_of_child_jobs(pods: Iterable[Pod]) -> Iterator[str]:
+    """The patterns of the Jobs that stand between these pods and their workload, as in a JobSet."""
+    for pod in pods:
+        if pod.owner is not None and pod.owner != pod.workload and pod.owner[0] == JOB:
+            yield _pattern_of_child_job(pod.namespace, pod.owner[1])
 
 
 def _pattern_of_child_job(namespace: str, name: str) -> str:

@@ -72,4 +72,4 @@ class ScaleDowns:
                 # An index stays failed only in a JobSet without a failurePolicy, which never restarts its Jobs.
                 self._victims.give_back(key, f"{counter_prefix(job, attempt=0)}{INDEXES_FAILED}", failed)
                 if failed and not self._victims.has_lost_an_index(key):
-                    self._victims.effects.failed.pop(key, None)
+                    self._workloads.withdraw_failure(key)

@@ -31,7 +31,6 @@ class Ttls:
     ) -> None:
         self._workloads = lifecycle.workloads
         self._kind_of = lifecycle.workloads.kinds.of_key
-        self._victims = lifecycle.victims
         self._delete = delete
         self._warn = warn
         self._may_stop_pods = may_stop_pods
@@ -94,15 +93,7 @@ class Ttls:
     def _delete_with_groups(self, key: str) -> None:
         """Delete the workload with its pods and groups. Only the note of how it has ended stays."""
         workloads = self._workloads
-        failed = self._victims.effects.failed
         applied = workloads.applied[key]
         workloads.note_removal(key, TTL, applied=applied)
-        end = workloads.ends[key]
-        failure = failed.get(key)
-        names = workloads.removed_names.patterns_of(key)
-        self._delete(Deletion(workloads.existing(applied.objects)[::-1], [key]))
-        workloads.ends[key] = end
-        workloads.removed_by[key] = TTL
-        workloads.removed_names.add_patterns(key, names)
-        if failure is not None:
-            failed[key] = failure
+        with workloads.keeping_end(key):
+            self._delete(Deletion(workloads.existing(applied.objects)[::-1], [key]))

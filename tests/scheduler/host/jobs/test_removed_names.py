@@ -34,7 +34,7 @@ def test_only_the_jobs_own_pods_are_recognised_until_it_is_deleted(name, mode, t
 def test_one_pattern_covers_all_completions(parallelism, mode, later):
     engine = at(ran(node("n"), plain("j", parallelism, SMALL, completions=30, completionMode=mode, **RULES)), 100)
     engine.finish(later)
-    assert len(engine.api_server.workloads.removed_names.patterns_of("Job/default/j")) == 1
+    assert len(engine.api_server.workloads.ends["Job/default/j"].removed.names) == 1
 
 
 def test_a_dumped_pod_is_recognised_by_its_whole_name():
