@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from gangsched.config.model import SchedulerConfig
+from gangsched.config.plugin_texts import texts_in_plugins
 from gangsched.documents.columns import listed
 from gangsched_framework.registry import Registry
 
@@ -14,8 +15,11 @@ def dropped_for_plugins(config: SchedulerConfig, registry: Registry, keys: Itera
     enabled = [name for profile in config.profiles for name in profile.plugin_names()]
     enabled += config.volcano.plugins if config.volcano else ()
     has_users_code = registry.kind_plugins or registry.controller_plugins or any(map(registry.is_third_party, enabled))
-    if has_users_code and (dropped := sorted(set(keys))):
+    if has_users_code and (dropped := set(keys)):
+        # A cluster has dozens of such keys, and the warning shows ten. Those that a plugin names must be among them.
+        named = dropped & texts_in_plugins(registry)
+        shown = listed([*sorted(named), *sorted(dropped - named)], most=10)
         yield (
-            f"the dump or recording lacks annotations or fields that your plugin may read: {listed(dropped, most=10)};"
+            f"the dump or recording lacks annotations or fields that your plugin may read: {shown};"
             " to keep one, pass --keep KEY to dump or record"
         )

@@ -1,0 +1,199 @@
+"""A secret in any field that decides nothing reaches no file or link that people share. All values are made up."""
+
+import json
+import re
+from copy import deepcopy
+from pathlib import Path
+
+import pytest
+
+from gangsched import Engine
+from gangsched.builder.exchange import export, import_sources
+from gangsched.builder.scenario import expand
+from gangsched.config.plugin_texts import texts_in_plugins
+from gangsched.filters.redact import _types, redacted
+from gangsched.live.recording.record import Recorder
+from gangsched.manifests.reading.kinds import _by_api
+from gangsched.manifests.reading.sources import source_of
+from gangsched.manifests.workloads.built_in import BUILT_IN
+from tests.scheduler.cli.command import gangsched
+from tests.scheduler.live.scripted import changed, stored
+from tests.scheduler.live.test_wanted_fields import FIELDS, workloads
+from tests.scheduler.why.manifests import job, node, obj, pod, template, with_meta
+
+SECRET = "madeup"
+"""A short word in lower case passes for a name, so no guess from its form can find it."""
+CREATED = "2026-03-01T10:00:00Z"
+PLUGIN = """
+from gangsched.kinds import Gang, WorkloadKind, as_gang
+
+class Render(WorkloadKind):
+    api, kind = "example.com/v1", "Render"
+
+    def expand(self, workload):
+        workers = {"draft": 1, "final": 2}[workload.spec["quality"]]
+        pods = workload.role("worker", workload.spec["worker"], workers, "spec", "worker")
+        return as_gang(workload, pods, Gang(workload.name))
+"""
+RENDER = ("--plugin", "render.py:Render")
+DECIDE = {
+    "PodSpec": "containers initContainers volumes resources resourceClaims overhead nodeName nodeSelector affinity"
+    " tolerations topologySpreadConstraints os runtimeClassName schedulerName schedulingGates schedulingGroup"
+    " priorityClassName preemptionPolicy restartPolicy",
+    "Container": "name image ports resources restartPolicy restartPolicyRules",
+    "Volume": "name persistentVolumeClaim ephemeral emptyDir image gcePersistentDisk awsElasticBlockStore iscsi rbd"
+    " azureDisk cinder portworxVolume",
+}
+"""The fields whose text gangsched reads. Every other field of these types gets a secret."""
+REFUSED = ("ephemeralContainers", "evictionResponders")
+"""No new pod may have these fields."""
+
+
+def planted(kind, path):
+    """A value of the type with a secret in each text, which names its field. None if the type has no text."""
+    if kind[0] in "[{":
+        inner = planted(kind[1:-1], path)
+        return inner and ([inner] if kind[0] == "[" else {"a": inner})
+    if kind in FIELDS:
+        values = {name: planted(inner, f"{path}-{name}") for name, inner in FIELDS[kind].items()}
+        return {name: value for name, value in values.items() if value}
+    return f"{SECRET}{path.lower()}" if kind == "str" else None
+
+
+def unread_fields(kind):
+    fields = planted(kind, "")
+    return {name: value for name, value in fields.items() if name not in (*DECIDE[kind].split(), *REFUSED)}
+
+
+def annotations():
+    applied = json.dumps({"spec": {"env": [{"value": f"{SECRET}-applied"}]}})
+    keys = ("login", "example.com/owner", "gangsched.dev/note", "provreq.kueue.x-k8s.io/a", "huawei.com/a")
+    return dict.fromkeys(keys, f"{SECRET}-annotation") | {"kubectl.kubernetes.io/last-applied-configuration": applied}
+
+
+def with_secrets(value):
+    """A copy of a manifest with a secret in each unread field of its pods, and in the annotations of its metadata."""
+    if isinstance(value, list):
+        return list(map(with_secrets, value))
+    if not isinstance(value, dict):
+        return value
+    copy = {name: with_secrets(each) for name, each in value.items()}
+    if "metadata" in copy:
+        copy["metadata"]["annotations"] = annotations() | copy["metadata"].get("annotations", {})
+    if "containers" in copy:
+        copy |= unread_fields("PodSpec")
+        copy["containers"] = [each | unread_fields("Container") for each in copy["containers"]]
+        sources = unread_fields("Volume").items()
+        copy["volumes"] = [{"name": name.lower(), name: source} for name, source in sources]
+    return copy
+
+
+def render():
+    """A user's kind with a secret under usual keys, and under each key that gangsched reads elsewhere."""
+    keys = "run login licence user userName name namespace image uid kind type status state phase reason message value"
+    words = {key: f"{SECRET}-{key.lower()}" for key in keys.split()}
+    parts = {**words, "vars": words, "params": [words], "config": {"deep": [[words]]}, "steps": [f"{SECRET}-step"]}
+    spec = {"quality": "final", "worker": template(1), **parts}
+    status = {"phase": "Running", "outputs": parts, "url": f"{SECRET}-url"}
+    return with_secrets(obj("example.com/v1", "Render", "film", spec=spec, status=status, extra=parts))
+
+
+def secrets_in(*texts):
+    return sorted(set(re.findall(rf"{SECRET}[\w-]*", " ".join(texts))))
+
+
+def imported(*manifests):
+    return import_sources([source_of("a.json", json.dumps({"apiVersion": "v1", "kind": "List", "items": manifests}))])
+
+
+def test_the_secrets_are_in_the_usual_places():
+    usual = ("env-value", "command", "args", "workingdir", "livenessprobe-httpget-path", "csi-volumeattributes")
+    assert {f"{SECRET}-{place}" for place in usual} <= set(secrets_in(json.dumps(with_secrets(pod("p")))))
+
+
+# --- builder links ----------------------------------------------------------------------------------------------------
+
+
+def test_a_link_holds_no_secret_and_the_same_pods():
+    manifests = with_secrets([node("n"), pod("p"), *workloads()])
+    rows = imported(*manifests)["rows"]
+    assert secrets_in(json.dumps(rows)) == []
+    full, kept = Engine(), Engine()
+    full.apply(*manifests)
+    kept.apply(*(entry.manifest for entry in expand(rows)))
+    assert len(kept.cluster.pods) == len(full.cluster.pods) > len(manifests)
+
+
+def test_every_kind_that_the_builder_imports_has_its_list_of_fields():
+    """Another kind would count as a user's, and lose the text that gangsched reads."""
+    assert {f"{api.rpartition('/')[0]}/{kind}" for api, kind in _by_api(BUILT_IN)} <= set(_types())
+
+
+def test_an_import_keeps_the_times_of_a_pool_and_the_template_of_a_compute_domain():
+    sizes = {"status": {"allocatable": {"cpu": "8", "pods": "110"}}}
+    pool = obj("gangsched.dev/v1alpha1", "Pool", "a", spec={"max": 2, "boot": "1m30s", "template": sizes})
+    channel = {"resourceClaimTemplate": {"name": "channel"}}
+    domain = obj("resource.nvidia.com/v1beta1", "ComputeDomain", "d", spec={"numNodes": 2, "channel": channel})
+    entries = expand(imported(pool, domain)["rows"])
+    assert [entry.manifest["spec"] for entry in entries] == [pool["spec"], domain["spec"]]
+
+
+@pytest.mark.parametrize("is_wrapped", [False, True])
+def test_an_import_keeps_what_decides_in_kueues_configuration(is_wrapped):
+    read = {"apiVersion": "config.kueue.x-k8s.io/v1beta2", "kind": "Configuration"}
+    read["waitForPodsReady"] = {"timeout": "1h30m", "requeuingStrategy": {"timestamp": "Creation"}}
+    given = read | {"webhook": {"certDir": SECRET}}
+    if is_wrapped:
+        given = obj("v1", "ConfigMap", "kueue", data={"config.yaml": json.dumps(given), "other": SECRET})
+    entries = expand(imported(node("n"), given)["rows"])
+    assert entries[1].manifest == read | {"metadata": {}}
+    assert "timestamp: Creation" in export(entries)["yaml"]
+
+
+# --- dumps and recordings ---------------------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def cluster(serve):
+    Path("render.py").write_text(PLUGIN)
+    manifests = [*with_secrets([node("n"), pod("p", 1), *workloads()]), render()]
+    manifests = [with_meta(each, creationTimestamp=CREATED) for each in manifests]
+    serve(*deepcopy(manifests))
+    return manifests
+
+
+@pytest.mark.parametrize("output", ["json", "yaml"])
+def test_a_dump_holds_no_secret(cluster, output):
+    dumped = gangsched("dump", "--context", "prod", "-o", output, *RENDER)
+    assert (dumped.exit_code, secrets_in(dumped.stdout, dumped.stderr)) == (0, [])
+    assert all(word in dumped.stdout for word in ("film", "final", "PyTorchJob", "SparkApplication"))
+
+
+def test_a_recording_holds_no_secret(cluster):
+    read = texts_in_plugins(Engine(plugins=[RENDER[1]]).registry)
+    recorder = Recorder(Path("r.jsonl"), "test", CREATED, lambda _: None, read_by_plugins=read)
+    recorded = [each for each in cluster if each["kind"] in ("Node", "Pod", "Job", "JobSet", "PyTorchJob")]
+    for each in recorded:
+        recorder.write(changed(redacted(stored(each))), 0)
+    recorder.close()
+    assert (recorder.events, secrets_in(Path("r.jsonl").read_text())) == (len(recorded), [])
+
+
+# --- reports and run folders, whose input is not filtered -------------------------------------------------------------
+
+
+def test_a_report_and_a_run_folder_hold_no_secret(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("render.py").write_text(PLUGIN)
+    timed = {"annotations": {"gangsched.dev/duration": "60s"}}
+    jobs = [with_meta(each, **timed) for each in (pod("p", 1), job("j", each=template(1)), job("too-wide", 3))]
+    film = render()
+    film["metadata"]["annotations"] |= timed["annotations"]
+    events = [{"t": 0, "add": each} for each in (*with_secrets([node("n"), *jobs]), film)]
+    Path("t.jsonl").write_text("\n".join(map(json.dumps, [{"gangsched_trace": 1}, *events])))
+    result = gangsched("replay", "t.jsonl", *RENDER, "--out", "out/run", "--report", "out/report.html")
+    assert result.exit_code == 0, result.stderr
+    texts = {file.name: file.read_text(encoding="utf-8") for file in Path("out").rglob("*.*")}
+    assert {"report.html", "run.json", "pods.csv", "groups.csv"} <= set(texts)
+    assert "film" in texts["pods.csv"]
+    assert secrets_in(*texts.values()) == []
