@@ -1,5 +1,6 @@
 """The builder's page, used as a person would use it."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -159,3 +160,140 @@ def test_fairness_follows_the_form_on_a_narrow_screen(page):
     expect(page.locator("[data-key=ads]")).to_contain_text("deserved 14")
     expect(page.get_by_label("HDRF order").locator(".order li")).to_have_count(12)
     assert page.evaluate("() => document.documentElement.scrollWidth") == 390
+
+
+def usage_of_nodes(page):
+    """For each node, the pods that its bar shows with their states, and the text beside the bar."""
+    script = """nodes => nodes.map((node) => [
+        [...node.querySelectorAll('.bar span')].map((each) => each.title),
+        node.querySelector('.usage > span').textContent,
+    ])"""
+    return page.locator("#nodes .node").evaluate_all(script)
+
+
+def test_each_node_at_each_step_of_a_preemption(page):
+    """The captions alone say who is on which node, and the bars must agree with them."""
+    click(page, "Preemption")
+    held, seen = {"node-1": {}, "node-2": {}}, []
+    while not seen or not seen[-1].startswith("Result"):
+        title = caption(page).text_content()
+        seen.append(title)
+        named = re.findall(r"[a-z]+-pod-[0-9]", title)
+        if title.startswith("Assume"):
+            held[title.split()[-1]][named[0]] = "assumed"
+        for pods in held.values():
+            for name in pods.keys() & named:
+                if title.startswith("Final status"):
+                    pods[name] = "bound"
+                elif title.startswith(("Preemption evicts", "Revert")):
+                    del pods[name]
+        for (bars, text), pods in zip(usage_of_nodes(page), held.values(), strict=True):
+            assert sorted(bars) == sorted(f"{name}: {state}" for name, state in pods.items()), title
+            assert text == f"CPU {2 * len(pods)}/4 used", title
+        if title.startswith("No node fits"):
+            assert [len(pods) for pods in held.values()] == [2, 2]
+        page.keyboard.press("ArrowRight")
+    assert sum(title.startswith(("No node fits", "Preemption evicts")) for title in seen) == 2
+    assert seen[-1] == "Result: 4 of 4 pods bound, 3 evicted"
+
+
+def bound_pods(page):
+    """Each bound pod with its node."""
+    return set(page.locator("#tree .pod[title*=' on ']").evaluate_all("pods => pods.map((pod) => pod.title)"))
+
+
+@pytest.mark.slow
+def test_pods_and_subgroups_that_the_editor_adds_at_the_result_move_no_bound_pod(page):
+    click(page, "Result")
+    click(page, "+ Node", within="#later")
+    click(page, "Result")
+    running = bound_pods(page)
+    assert len(running) == 6
+    choose(page, "pg1")
+    click(page, "+ Pods", within=".form")
+    expect(caption(page)).to_have_text("Result: 6 of 8 pods bound")
+    choose(page, "sub1")
+    click(page, "+ PodGroup", within=".form")
+    expect(caption(page)).to_have_text("Result: 6 of 10 pods bound")
+    expect(page.locator(".entry", has_text="stage 3")).to_have_count(3)  # which had bound nothing, so they join it
+    assert bound_pods(page) == running
+    click(page, "+ Node", "+ Node", within="#editor")
+    expect(caption(page)).to_have_text("Result: 10 of 10 pods bound")
+    assert bound_pods(page) > running
+
+
+@pytest.mark.slow
+def test_a_node_that_the_editor_adds_arrives_in_the_stage_that_is_shown(page):
+    click(page, "Three-stage evolution", "Result")
+    running = bound_pods(page)
+    click(page, "+ Node", within="#editor")
+    expect(page.locator(".entry", has_text="node-5")).to_contain_text("stage 4")
+    assert bound_pods(page) == running
+    page.locator("#slider").press("Home")
+    click(page, "+ Node", within="#editor")
+    expect(page.locator(".entry", has_text="node-6")).not_to_contain_text("stage")
+
+
+@pytest.mark.slow
+def test_a_group_takes_its_pods_to_another_stage(page):
+    click(page, "Three-stage evolution")
+    choose(page, "pg1")
+    page.get_by_text("More", exact=True).click()
+    enter(page, "Arrives in stage", "2")
+    stages = page.locator(".entry.kind-pods .muted").all_text_contents()[:3]
+    assert stages == ["2 CPU · stage 2", "2 CPU · stage 3", "2 CPU · stage 3 · mid-cycle"]
+
+
+@pytest.mark.slow
+def test_the_outline_shows_the_queue_of_a_rows_root(page):
+    click(page, "Empty", "+ Queue", "+ PodGroup")
+    expect(page.locator(".entry.kind-pods", has_text="team-1")).to_have_count(1)
+    page.locator(".entry.kind-pods", has_text="team-1").click()
+    page.get_by_label("Group", exact=True).select_option(label="pg1")
+    expect(page.locator(".entry.kind-pods", has_text="team-1")).to_have_count(0)
+    choose(page, "pg1")
+    page.get_by_label("Queue", exact=True).select_option(label="team-1")
+    expect(page.locator(".entry.kind-pods", has_text="team-1")).to_have_count(2)
+    click(page, "+ Composite")
+    choose(page, "pg1")
+    page.get_by_label("Parent").select_option(label="root")
+    expect(page.get_by_label("Groups and pods")).not_to_contain_text("CPU · team-1")
+    expect(page.locator(".entry.kind-group")).not_to_contain_text("team-1")
+
+
+@pytest.mark.slow
+def test_an_error_names_its_object_and_field(page):
+    choose(page, "node-2")
+    enter(page, "Memory", "16GB")
+    expect(page.locator("#problem p")).to_have_text(
+        'Not scheduled: Node node-2, field "Memory": enter an amount such as 16Gi or 16G'
+    )
+    click(page, "Export YAML")
+    expect(page.locator("dialog .error")).to_contain_text('Fix the scenario first. Node node-2, field "Memory"')
+
+
+@pytest.mark.slow
+def test_the_notice_about_a_damaged_address_goes_with_the_first_edit(page, address):
+    page.goto(address + VERSION_1[:60])
+    expect(page.locator("#notes")).to_contain_text("damaged or cut off")
+    click(page, "+ Node")
+    expect(page.locator("#notes")).not_to_contain_text("damaged")
+
+
+@pytest.mark.slow
+def test_an_export_without_the_server_does_not_blame_the_scenario(page):
+    page.evaluate("() => { window.fetch = () => Promise.reject(new TypeError('Failed to fetch')); }")
+    click(page, "Export YAML")
+    expect(page.locator("dialog .error")).to_contain_text("Not exported: the server does not answer")
+
+
+@pytest.mark.slow
+def test_the_fairness_view_shows_proportions_turns_and_a_loan_and_exports_for_its_policies(page):
+    click(page, "Three teams")
+    expect(page.get_by_label("Proportion order").locator(".order li")).to_have_count(12)
+    expect(page.locator("#fairness .error")).to_have_count(2)  # speech has all its pods, so its limit is no news
+    expect(page.get_by_label("Deserved against allocated")).not_to_contain_text("loan")
+    enter(page, "Weight", "2")
+    expect(page.get_by_label("Deserved against allocated")).to_contain_text("of that is a loan")
+    click(page, "Export YAML")
+    expect(page.locator("dialog p")).to_contain_text("--policy proportion")

@@ -39,28 +39,46 @@ def show_objects(board: Board, objects: Iterable[ClusterObject]) -> None:
 
 
 class ControllerChanges(Observer):
-    """Shows the pods that controllers create and delete, which the scenario's rows do not list."""
+    """Shows the pods that controllers create and delete, which the scenario's rows do not list.
+
+    The engine carries out a cycle's evictions before the page has shown that cycle's walk. So the changes are only
+    noted when they happen, and reach the board at ``show``.
+    """
 
     def __init__(self, board: Board) -> None:
         self._board = board
+        self._noted: list[tuple[ClusterObject, str]] = []
+
+    def show(self) -> list[str]:
+        """Put the noted changes on the board. Returns the keys of the pods that thereby leave their nodes."""
+        board, left = self._board, []
+        noted, self._noted = self._noted, []
+        for obj, state in noted:
+            key = key_of(obj)
+            item = board.items.get(key)
+            if state == "arrived":
+                show_objects(board, [obj])
+            elif item is not None and (item["state"], state) != ("evicted", "finished"):
+                left += [key] if item["state"] == "bound" else []
+                board.update(key, state=state, node="")
+        return left
 
     def applied(self, obj: ClusterObject) -> None:
         if isinstance(obj, Pod) and belongs_to_node(obj):
-            show_objects(self._board, [obj])
+            self._noted.append((obj, "arrived"))
 
     def deleted(self, obj: ClusterObject) -> None:
-        if isinstance(obj, Pod | PodGroup) and (item := self._board.items.get(key_of(obj))) is not None:
-            if item["state"] != "evicted":
-                self._board.update(key_of(obj), state="finished", node="")
+        if isinstance(obj, Pod | PodGroup):
+            self._noted.append((obj, "finished"))
 
     def unneeded(self, pod: Pod) -> None:
         self.deleted(pod)
 
     def replaced(self, old: Pod, new: Pod) -> None:
-        self._board.update(old.entity_key, state="pending", node="")
+        self._noted.append((old, "pending"))
 
     def lost(self, pod: Pod) -> None:
-        self._board.update(pod.entity_key, state="evicted", node="")
+        self._noted.append((pod, "evicted"))
 
 
 def show_gate_queues(board: Board, jobs: JobIndex) -> None:

@@ -1,6 +1,7 @@
 """Scenarios for the builder's tests, and ways to read its answers."""
 
 import random
+from itertools import pairwise
 
 from gangsched.builder.actions import answer
 from gangsched.builder.presets import PRESETS
@@ -43,6 +44,16 @@ def picture(rows, title):
 def on_nodes(items):
     held = {key: item for key, item in items.items() if item.get("state") in ("bound", "assumed")}
     return {key.removeprefix("pod/"): item["node"] for key, item in held.items()}
+
+
+def leaving(rows):
+    """The title of each step in which bound pods leave their nodes, with the names of those pods."""
+    steps = []
+    for (_, before), (step, after) in pairwise(pictures(rows)):
+        bound = [key for key, item in before.items() if item.get("state") == "bound"]
+        if left := [key.rpartition("/")[2] for key in bound if after[key]["node"] != before[key]["node"]]:
+            steps.append((step["title"], left))
+    return steps
 
 
 def result(rows):

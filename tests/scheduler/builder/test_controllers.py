@@ -1,10 +1,12 @@
 """The builder shows what controllers do between cycles."""
 
+from itertools import groupby
+
 import pytest
 
 from gangsched.builder.actions import answer
 from tests import kueue_manifests as kueue
-from tests.scheduler.builder.scenarios import ask, imported, picture, result
+from tests.scheduler.builder.scenarios import ask, imported, leaving, picture, pictures, result
 from tests.scheduler.host.running import HIGH, LOGS, URGENT, app
 from tests.scheduler.why.manifests import as_list, job, node, pod, vcjob
 
@@ -29,6 +31,24 @@ def test_a_job_that_is_not_admitted_counts_as_waiting():
 def test_a_job_that_an_eviction_ends_leaves_all_its_nodes():
     *earlier, urgent = rows_of(node("a"), node("b"), HIGH, job("train", scheduling=None, backoffLimit=0), URGENT)
     assert result([*earlier, urgent | {"stage": "2"}]) == {"default/urgent": "a"}
+
+
+def test_the_other_pods_of_a_failed_job_leave_only_after_the_eviction():
+    *earlier, urgent = rows_of(node("a"), node("b"), HIGH, job("train", scheduling=None, backoffLimit=0), URGENT)
+    assert leaving([*earlier, urgent | {"stage": "2"}]) == [
+        ("Preemption evicts train-00000", ["train-00000"]),
+        ("A controller stops train-00001", ["train-00001"]),
+    ]
+
+
+def test_a_deployments_victim_is_evicted_before_its_replacement_waits():
+    *earlier, urgent = rows_of(node("a"), HIGH, app("Deployment", "web"), URGENT)
+    rows = [*earlier, urgent | {"stage": "2"}]
+    ((title, (victim,)),) = leaving(rows)
+    states = [items[f"pod/default/{victim}"]["state"] for _, items in pictures(rows)]
+    changes = [state for state, _ in groupby(states)]
+    assert title == f"Preemption evicts {victim}"
+    assert changes[changes.index("bound") :][:3] == ["bound", "evicted", "pending"]
 
 
 def test_a_victim_that_has_come_back_ends_with_its_workload():

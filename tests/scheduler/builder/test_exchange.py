@@ -13,6 +13,7 @@ from gangsched.documents import strict_yaml
 from tests.budget import seeds
 from tests.scheduler.builder.scenarios import ask, imported, preset, random_rows, result, row
 from tests.scheduler.cli.command import gangsched
+from tests.scheduler.why.manifests import as_list, dumped, node, pod, queue
 
 EXAMPLES = Path(__file__).resolve().parents[3] / "examples"
 JOB = """
@@ -74,6 +75,36 @@ def test_imported_files_are_scheduled_as_run_does(folder, tmp_path):
 def test_fields_and_kinds_without_a_form_survive():
     exported = ask("export", imported(UNUSUAL + JOB))["yaml"]
     assert strict_yaml.parse(exported, "") == strict_yaml.parse(UNUSUAL + JOB, "")
+
+
+def test_more_copies_of_a_running_pod_have_no_node():
+    running = dumped(pod("web", gpus=0, cpu=16, nodeName="n"), phase="Running")
+    host, pods = imported(as_list([node("n"), running]))
+    assert result([host, pods | {"count": "4"}]) == {"default/web": "n", "default/single-pod-0": "n"}
+    assert ask("cycle", [host, pods | {"count": "4"}])["steps"][-1]["title"] == "Result: 2 of 4 pods bound"
+
+
+def test_a_node_name_that_the_user_has_typed_is_for_all_pods_of_the_row():
+    pinned = row("pods", "p", count=2, cpu=1, extra="spec: {nodeName: b}")
+    assert set(result([row("node", "a", cpu=8), row("node", "b", cpu=2), pinned]).values()) == {"b"}
+
+
+@pytest.mark.parametrize("weight", ["0", "-2"])
+def test_a_weight_below_1_is_refused(weight):
+    problem = answer("fairness", {"rows": preset("Three teams", ads={"weight": weight})})["problem"]
+    assert (problem["row"], problem["field"]) == ("ads", "weight")
+    assert problem["message"].startswith("enter a number from 1 to")
+
+
+def test_an_imported_weight_of_0_becomes_1_as_in_a_cluster():
+    assert [each["weight"] for each in imported(as_list([queue("a", weight=0)]))] == ["1"]
+
+
+@pytest.mark.parametrize(("name", "field"), [("node-1", "memory"), ("ads", "capability.memory")])
+def test_a_bad_amount_gets_an_example(name, field):
+    rows = preset("Three teams", **{name: {field: "16GB"}})
+    problem = answer("cycle", {"rows": rows})["problem"]
+    assert problem == {"message": "enter an amount such as 16Gi or 16G", "row": name, "field": field}
 
 
 def test_a_secret_stays_out_of_the_scenario():

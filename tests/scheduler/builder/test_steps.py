@@ -7,7 +7,17 @@ from attrs import evolve
 
 from gangsched_plugins.topology_placement_generator import TopologyPlacementGenerator
 from tests.budget import seeds
-from tests.scheduler.builder.scenarios import ask, on_nodes, picture, pictures, preset, random_rows, result, row
+from tests.scheduler.builder.scenarios import (
+    ask,
+    leaving,
+    on_nodes,
+    picture,
+    pictures,
+    preset,
+    random_rows,
+    result,
+    row,
+)
 
 
 def test_readiness_climbs_from_the_leaves_to_the_root():
@@ -76,6 +86,13 @@ def test_only_a_running_tree_is_said_to_fail_for_placing_nothing_new():
 def test_preemption_frees_nodes_before_anything_is_assumed():
     _, items = picture(preset("Preemption"), "Preemption evicts")
     assert list(on_nodes(items)) == ["batch-pod-1"]
+
+
+@pytest.mark.parametrize("seed", seeds(4, 40))
+def test_no_pod_leaves_its_node_before_the_step_that_evicts_or_ends_it(seed):
+    for rows in (random_rows(seed), preset("Preemption")):
+        for title, left in leaving(rows):
+            assert title.startswith(("Preemption evicts", "Stage")), left
 
 
 @pytest.mark.parametrize("seed", seeds(4, 80))

@@ -12,8 +12,8 @@ export async function ask(action, request) {
     const response = await fetch(`api/${action}`, { method: "POST", body });
     return response.ok ? await response.json() : problem(await response.text());
   } catch {
-    return problem(
-      "the server does not answer; start gangsched builder again, and reload. Your edits are in the address",
-    );
+    const message =
+      "the server does not answer; start gangsched builder again, and reload. Your edits are in the address";
+    return { problem: { message, isOfServer: true } };
   }
 }

@@ -43,7 +43,7 @@ function usage(node, pods, resource) {
     const wide = pod.amounts[resource] >= capacity / 5;
     return el(pod.state === "bound" ? "span.solid" : "span.striped", attributes, wide && nameOf(pod.parent ?? pod.key));
   });
-  const text = `${resourceName(resource)} ${amount(resource, used)}/${amount(resource, capacity)}`;
+  const text = `${resourceName(resource)} ${amount(resource, used)}/${amount(resource, capacity)} used`;
   return el("div.usage", el("div.bar", segments), el("span", text));
 }
 

@@ -1,9 +1,11 @@
 // The editor: an outline of all rows, with the form of the selected one.
 
 import { $, button, el, fill } from "./dom.js";
+import { FORMS } from "./fields.js";
 import { form } from "./form.js";
 import { counted } from "./format.js";
-import { add, byId, changes, childrenOf, ofKind, remove } from "./scenario.js";
+import { stageForNewRows } from "./player.js";
+import { add, byId, changes, childrenOf, ofKind, queueOf, remove } from "./scenario.js";
 
 const ADD_LABELS = { composite: "+ Composite", group: "+ PodGroup", pods: "+ Pods", node: "+ Node", queue: "+ Queue" };
 const CHILD_KINDS = { composite: ["composite", "group"], group: ["pods"] };
@@ -93,7 +95,7 @@ function branch(row, depth, seen) {
 
 function addButton(kind, fields) {
   return button(ADD_LABELS[kind], () => {
-    select(add(kind, fields).id);
+    select(add(kind, stageForNewRows(), fields).id);
     $(".form input").focus();
   });
 }
@@ -103,17 +105,29 @@ function podsLabel({ count, names }) {
   return count === "1" && names ? names.split(" ")[0] : counted(count, "pod");
 }
 
+const titleOf = (row) => (row.kind === "pods" ? podsLabel(row) : row.name || "(no name)");
+
+/** The message of a problem, after the row and the field that it is about. */
+export function problemText({ row: id, field, message }) {
+  const row = byId(id);
+  if (!row) return message;
+  const { title, main, more } = FORMS[row.kind];
+  const owner = byId(row.parent || row.queue);
+  const subject = row.kind === "pods" ? `Pods${owner ? ` of ${titleOf(owner)}` : ""}` : `${title} ${titleOf(row)}`;
+  const input = [...main, ...more].find(({ name }) => name === field);
+  return input ? `${subject}, field "${input.label.replace("\n", " ")}": ${message}` : `${subject}: ${message}`;
+}
+
 function label(row) {
   const facts = [
     row.policy === "gang" ? `min ${row.minimum}` : row.policy,
     row.cpu && `${row.cpu} CPU`,
     row.gpu && `${row.gpu} GPU`,
     row.weight && `weight ${row.weight}`,
-    byId(row.queue)?.name,
+    queueOf(row)?.name,
     Number(row.stage) > 1 && `stage ${row.stage}`,
     row.during && "mid-cycle",
     row.until && `ends in ${row.until}`,
   ];
-  const name = row.kind === "pods" ? podsLabel(row) : row.name || "(no name)";
-  return [el("b", name), el("span.muted", facts.filter(Boolean).join(" · "))];
+  return [el("b", titleOf(row)), el("span.muted", facts.filter(Boolean).join(" · "))];
 }

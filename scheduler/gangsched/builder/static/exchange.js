@@ -2,6 +2,7 @@
 
 import { ask, start, TOO_LARGE } from "./api.js";
 import { $, button, el, fill } from "./dom.js";
+import { problemText } from "./editor.js";
 import { ofKind, rows } from "./scenario.js";
 
 const dialog = $("dialog");
@@ -30,9 +31,12 @@ export function openImport(onImported) {
   open("Import YAML", [el("label", "Paste manifests below, or open files: ", picker), pasted, error], submit);
 }
 
-export async function openExport() {
-  const { yaml, note, problem } = await ask("export", { rows });
-  if (problem) return open("Export YAML", el("p.error", `Fix the scenario first: ${problem.message}`));
+export async function openExport(view) {
+  const { yaml, note, problem } = await ask("export", { rows, view });
+  if (problem) {
+    const lead = problem.isOfServer ? "Not exported:" : "Fix the scenario first.";
+    return open("Export YAML", el("p.error", `${lead} ${problemText(problem)}`));
+  }
   const href = URL.createObjectURL(new Blob([yaml], { type: "application/yaml" }));
   dialog.addEventListener("close", () => URL.revokeObjectURL(href), { once: true });
   const download = button("Download", () => el("a", { href, download: "scenario.yaml" }).click(), { class: "primary" });

@@ -37,6 +37,11 @@ export function drawFairness(result) {
       ["Under Proportion. ", el("span.legend", el("i.striped"), "deserved", el("i.solid"), "allocated")],
       queues.map((queue) => shareOf(queue, total, hue)),
     ),
+    panel(
+      "Proportion order",
+      "The queue furthest below what it deserves goes next. A job that would pass that amount goes last, on a loan.",
+      orderOf(proportion, hue),
+    ),
     panel("DRF order", "The queue with the lowest dominant share for its weight goes next.", orderOf(drf, hue)),
     panel(
       "HDRF order",
@@ -77,6 +82,7 @@ function roundOf({ offered, weights, deserved, met }, index, total, hue) {
 function shareOf(queue, total, hue) {
   const limits = ["request", "guarantee", "capability"].filter((name) => queue[name][resource]);
   const facts = [`weight ${queue.weight}`, ...limits.map((name) => `${name} ${shown(queue[name])}`)];
+  const loan = (queue.allocated[resource] ?? 0) - (queue.deserved[resource] ?? 0);
   const line = (name, pattern) => {
     return el(
       "div.usage",
@@ -90,6 +96,7 @@ function shareOf(queue, total, hue) {
     el("div.spread", el("b", queue.name), el("span.muted", facts.join(" · "))),
     line("deserved", "striped"),
     line("allocated", "solid"),
+    loan > 0.001 && el("div.muted", `${amount(resource, loan)} of that is a loan: one job may pass the queue's share.`),
   );
 }
 
@@ -106,8 +113,13 @@ function orderOf({ order, queues }, hue) {
         ? "Each turn in which a job starts or grows, with its queue's dominant share afterwards."
         : "No job starts.",
     ),
-    queues.filter((queue) => queue.refusal).map((queue) => el("p.error", queue.refusal)),
+    queues.filter(isKeptWaiting).map((queue) => el("p.error", queue.refusal)),
   ];
+}
+
+/** Proportion also skips a queue that has all it asks for, which is no news. */
+function isKeptWaiting({ refusal, request, allocated }) {
+  return refusal && request.pods !== allocated.pods;
 }
 
 function levelOf({ name, weight, share, dominant, saturated, children }) {

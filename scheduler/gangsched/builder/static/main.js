@@ -3,13 +3,14 @@
 import { decode, encode } from "./address.js";
 import { ask, start } from "./api.js";
 import { $, button, el, fill, markCurrent } from "./dom.js";
-import { arrangeFor, markProblem, select } from "./editor.js";
+import { arrangeFor, markProblem, problemText, select } from "./editor.js";
 import { openExport, openImport } from "./exchange.js";
 import { drawFairness } from "./fairness.js";
 import { load, rewind } from "./player.js";
 import { canUndo, changes, replace, rows, undo } from "./scenario.js";
 
 const TYPING_PAUSE_MILLISECONDS = 200;
+const DAMAGED = "The scenario in the address is damaged or cut off, so it was not opened.";
 const VIEWS = { cycle: load, fairness: drawFairness };
 
 let view = "cycle";
@@ -26,7 +27,7 @@ function open(scenario) {
 
 async function openAddress() {
   const fallback = start.imported ?? start.presets[0];
-  const damaged = { ...fallback, notes: ["The scenario in the address is damaged or cut off, so it was not opened."] };
+  const damaged = { ...fallback, notes: [DAMAGED] };
   open(location.hash ? ((await decode(location.hash)) ?? damaged) : fallback);
 }
 
@@ -67,7 +68,7 @@ function draw(answer) {
   );
   markProblem(problem);
   const showField = problem?.row && button("Show the field", () => select(problem.row));
-  fill($("#problem"), problem && [el("p.error", `Not scheduled: ${problem.message}`), showField]);
+  fill($("#problem"), problem && [el("p.error", `Not scheduled: ${problemText(problem)}`), showField]);
   $(`#${view}`).inert = Boolean(problem);
   if (!problem) VIEWS[view](answer);
   $("main").setAttribute("aria-busy", "false");
@@ -85,13 +86,18 @@ async function copyLink() {
   setTimeout(() => fill($("#share"), "Copy link"), 2000);
 }
 
-changes.addEventListener("rows", () => refreshAfter(0));
-changes.addEventListener("edit", () => refreshAfter(TYPING_PAUSE_MILLISECONDS));
+function onChange(milliseconds) {
+  notes = notes.filter((note) => note !== DAMAGED);
+  refreshAfter(milliseconds);
+}
+
+changes.addEventListener("rows", () => onChange(0));
+changes.addEventListener("edit", () => onChange(TYPING_PAUSE_MILLISECONDS));
 window.addEventListener("hashchange", openAddress);
 $("#presets").append(...start.presets.map((each) => button(each.title, () => open(each), { value: each.title })));
 for (const each of $("#views").children) each.onclick = () => switchTo(each.value);
 $("#undo").onclick = undo;
 $("#import").onclick = () => openImport(open);
-$("#export").onclick = openExport;
+$("#export").onclick = () => openExport(view);
 $("#share").onclick = copyLink;
 await openAddress();

@@ -43,10 +43,10 @@ function remedy({ text, rows: edited, obstacle }) {
 }
 
 function drawNextStage(onNewStage) {
-  const stage = String(lastStage() + 1);
+  const stage = lastStage() + 1;
   const adding = (kind, fields) => () => {
     onNewStage();
-    add(kind, { stage, ...fields });
+    add(kind, stage, fields);
   };
   const addPod = (group) => button(`+ Pod in ${group.name}`, adding("pods", { parent: group.id, count: "1" }));
   const buttons = [button("+ Node", adding("node")), ofKind("group").map(addPod)];

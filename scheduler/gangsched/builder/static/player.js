@@ -27,6 +27,17 @@ export function rewind() {
   keepResult = false;
 }
 
+/**
+ * The stage in which a new row arrives: the one that is shown, so that earlier ones stay as they are. At the result it
+ * is the next one, unless the last stage has bound no pod that the new row could move.
+ */
+export function stageForNewRows() {
+  if ($("#cycle").hidden || !recording.steps.length) return 1;
+  const { stage } = recording.steps[position];
+  const binds = (step) => step.stage === stage && Object.values(step.changes).some(({ state }) => state === "bound");
+  return position === last() && recording.steps.some(binds) ? stage + 1 : stage;
+}
+
 /** A new stage begins at the step that was the result, so the position stays. */
 function followNewStage() {
   keepResult = false;

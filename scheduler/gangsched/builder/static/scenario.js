@@ -21,6 +21,8 @@ let lastEdited = null;
 export const byId = (id) => rows.find((row) => row.id === id);
 export const ofKind = (...kinds) => rows.filter((row) => kinds.includes(row.kind));
 export const childrenOf = (parent) => rows.filter((row) => row.parent === parent.id);
+/** The queue that applies to a row is that of its root. */
+export const queueOf = (row) => byId([...reachable(row, (each) => [byId(each.parent) ?? each])].at(-1).queue);
 export const lastStage = () => Math.max(1, ...rows.flatMap((row) => [Number(row.stage) || 1, Number(row.until) || 1]));
 export const canUndo = () => history.length > 0;
 
@@ -38,7 +40,7 @@ export function undo() {
 
 export function edit(row, field, value) {
   remember(`${row.id} ${field}`);
-  for (const each of TREE_WIDE.includes(field) ? treeOf(row) : [row]) each[field] = value;
+  for (const each of editedWith(row, field)) each[field] = value;
   if (field === "policy") row.minimum ||= "1";
   if (field === "parent" && value) {
     for (const each of subtreeOf(row)) Object.assign(each, pick(byId(value), TREE_WIDE));
@@ -46,12 +48,22 @@ export function edit(row, field, value) {
   announce(["parent", "policy"].includes(field) ? "rows" : "edit");
 }
 
-/** Adds a row. A new PodGroup or queue comes with pods. */
-export function add(kind, fields = {}) {
+/** The rows to which an edit applies. What arrives together with its group or queue moves to another stage with it. */
+function editedWith(row, field) {
+  if (TREE_WIDE.includes(field)) return treeOf(row);
+  if (field !== "stage") return [row];
+  const membersOf = (owner) => rows.filter((each) => (each.parent || each.queue) === owner.id);
+  return [...reachable(row, membersOf)].filter((each) => (each.stage || "1") === (row.stage || "1"));
+}
+
+/** Adds a row in this stage, or in that of its parent if that is later. A new PodGroup or queue comes with pods. */
+export function add(kind, stage, fields = {}) {
   remember();
-  const row = create(kind, fields);
-  if (kind === "group") create("pods", { parent: row.id });
-  if (kind === "queue") create("pods", { queue: row.id });
+  const arrives = Math.max(stage, Number(byId(fields.parent)?.stage) || 1);
+  const timing = arrives > 1 ? { stage: String(arrives) } : {};
+  const row = create(kind, { ...timing, ...fields });
+  if (kind === "group") create("pods", { ...timing, parent: row.id });
+  if (kind === "queue") create("pods", { ...timing, queue: row.id });
   announce("rows");
   return row;
 }
@@ -73,7 +85,7 @@ function create(kind, fields) {
     kind,
     ...TEMPLATES[kind],
     ...pick(model, ["cpu", "memory", "gpu", "labels"]),
-    ...pick(parent, [...TREE_WIDE, "stage"]),
+    ...pick(parent, TREE_WIDE),
     ...fields,
   };
   if (model?.extra && !IDENTIFIES_ONE_OBJECT.test(model.extra)) row.extra = model.extra;
