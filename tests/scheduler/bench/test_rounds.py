@@ -163,3 +163,25 @@ def test_pytest_benchmark_takes_the_test_for_a_benchmark(tmp_path, monkeypatch, 
     (tmp_path / "test_it.py").write_text(test)
     done = subprocess.run([sys.executable, "-m", "pytest", flag], cwd=tmp_path, capture_output=True, text=True)
     assert says in done.stdout
+
+
+def manifest_of(name):
+    spec = {"containers": [{"name": "c", "image": "x", "resources": {"requests": {"cpu": 1}}}]}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo"])
+def test_built_pods_are_applied_on_the_clock_and_all_jobs_keep_the_given_order(policy):
+    def built(name):
+        return make_pod(name).requests(cpu=1).obj()
+
+    group = make_pod_group("c").min_count(1).obj()
+    member = make_pod("c-0").requests(cpu=1).in_group("c").obj()
+    sources = [NODE, built("g"), manifest_of("f"), built("e"), manifest_of("d"), group, built("b"), member]
+    sources += [manifest_of("a"), built("z")]
+    engine = Engine(policy=policy)
+    engine.apply(sources)
+    engine.run()
+    assert list(benchmark_engine(Benchmark(), *sources, policy=policy, rounds=1).bindings) == list(engine.bindings)
+    before_the_clock = AppliedTrial(Engine(policy=policy), sources, None).engine.api_server.lifecycle
+    assert before_the_clock.admission.known(built("e")) is None
