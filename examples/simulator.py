@@ -27,9 +27,9 @@ def show_start(report):
 
 
 agent = Packer()
-engine = Engine(policy="fifo", plugins=[agent], finish_by_duration=True, idle=True)
+engine = Engine(policy="fifo", plugins=[agent], finish_by_duration=True)
 engine.on_report.append(show_start)
-engine.apply([make_node(name).capacity(cpu=64, pods=110, **{GPU: 8}).obj() for name in ("n1", "n2")])
+engine.apply([make_node(name).capacity(cpu=64, **{GPU: 8}).obj() for name in ("n1", "n2")])
 for name, (arrival, pods, gpus, minutes) in JOBS.items():
     engine.run_until(timedelta(minutes=arrival))
     engine.apply(make_pod_group(name).min_count(pods).annotation("gangsched.dev/duration", f"{minutes}m").obj())
