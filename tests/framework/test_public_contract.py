@@ -37,7 +37,7 @@ def test_the_engine_reads_exactly_the_flags_that_are_declared():
     assert {name for name in declared if not re.search(rf'[".]{name}\b', source)} == set()
 
 
-@pytest.mark.parametrize("slots, warned", [({}, 1), ({"pods": 110}, 0)])
+@pytest.mark.parametrize("slots, warned", [({"pods": 0}, 1), ({}, 0)])
 def test_nodes_without_pod_slots_draw_one_warning(slots, warned):
     engine = Engine()
     engine.apply([make_node(name).capacity(cpu=4, **slots).obj() for name in "ab"])

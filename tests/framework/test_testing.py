@@ -41,7 +41,8 @@ def test_a_node_reads_as_it_is_written() -> None:
         .obj()
     )
     assert node.allocatable == Resources(1500, 2**33, 2**30, 110, {"nvidia.com/gpu": 8})
-    assert (node.uid, node.labels, node.taints) == ("Node|n1#1", {"zone": "a"}, (Taint("k", "v", "NoExecute"),))
+    assert (node.uid, node.taints) == ("Node|n1#1", (Taint("k", "v", "NoExecute"),))
+    assert node.labels == {"kubernetes.io/hostname": "n1", "zone": "a"}
     assert (node.images[0].names, node.images[0].size) == (("a:1", "a:latest"), 10 * 2**20)
 
 

@@ -241,9 +241,9 @@ FILTER = [
         want={"a": "U Too many pods"},
     ),
     Case(
-        name="a node without a number of pods takes none",
+        name="a node without room for pods takes none",
         pod=POD,
-        nodes=[make_node("a").capacity(cpu=4)],
+        nodes=[make_node("a").capacity(cpu=4, pods=0)],
         want={"a": "U Too many pods"},
     ),
     Case(

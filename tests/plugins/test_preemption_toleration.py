@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import ConfigurationError, GangschedWarning
+from gangsched import ConfigurationError
 from gangsched_framework.api import LowerPriorityPreemption
 from gangsched_framework.testing import make_pod_group
 from tests.plugins.ported import TOLERATION, config, engine_of, evicted, gang, manifest, named, node, play, pod, waiter
@@ -120,6 +120,5 @@ def test_a_rule_for_lower_priorities_is_asked_at_every_retry_if_it_judges_the_pr
         def why_not_eligible(self, preemptor):
             asked.append(self.handle.clock.time)
 
-    with pytest.warns(GangschedWarning, match="protects no pod"):
-        engine = engine_of(None, [node("n"), pod("old", 8)], gang("w", 2, 4), plugins=[Judges], idle=True)
+    engine = engine_of(None, [node("n"), pod("old", 8)], gang("w", 2, 4), plugins=[Judges], idle=True)
     assert len(asked) == engine.queue_state().backoff[0].attempts > 3

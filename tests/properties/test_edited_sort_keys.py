@@ -17,7 +17,7 @@ def test_editing_every_member_computes_one_sort_key(forks):
     def members(gang, cpu):
         return make_pods(20, gang).requests(cpu=cpu).in_group(gang).obj()
 
-    engine = Engine(plugins=[SmallestFirst])
+    engine = Engine(plugins=[SmallestFirst], retry="backoff")
     engine.apply(make_node("n").capacity(cpu=40, pods=110).obj())
     engine.apply([make_pod_group(gang).min_count(20).obj() for gang in "ab"], members("a", 2), members("b", 3))
     asked.clear()

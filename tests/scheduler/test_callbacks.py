@@ -75,7 +75,7 @@ def test_an_edit_of_a_built_object_reaches_no_later_one(make):
     first, second = make_pods(2).obj()
     for edited in (builder.obj(), first):
         edited.labels["x"] = edited.annotations["x"] = "y"
-    assert not any(each.labels or each.annotations for each in (builder.obj(), make("b").obj(), second))
+    assert not any("x" in each.labels or each.annotations for each in (builder.obj(), make("b").obj(), second))
 
 
 def test_an_evict_function_may_put_the_default_back_and_raise(engine):

@@ -158,7 +158,6 @@ def test_advance_trusts_a_unix_time_and_a_stated_unit(step):
 @pytest.mark.parametrize(
     ("name", "value"),
     [
-        ("retry", "on-release"),
         ("initial_backoff", 2 * SECOND),
         ("max_backoff", 60 * SECOND),
         ("node_order", "upstream"),

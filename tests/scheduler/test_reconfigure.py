@@ -6,7 +6,6 @@ from gangsched import Engine, GangschedError, make_node, make_pod, make_pod_grou
 from gangsched.config.policies import POLICIES
 
 NODE = make_node("n").label("kubernetes.io/hostname", "n").capacity(gpu=8, pods=110).obj()
-WITH_BACKFILL = ("strict-fifo", "easy", "conservative", "srtf")
 
 
 def gang(name, duration="1h"):
@@ -29,15 +28,11 @@ def next_to_start(engine):
 
 
 @pytest.mark.parametrize("old", POLICIES)
-def test_each_pair_of_presets_works_or_is_refused_with_advice_that_works(old):
+def test_each_pair_of_presets_works(old):
     for new in POLICIES:
         engine, config = busy(policy=old), Engine(policy=new).config
-        if new in WITH_BACKFILL and engine.config.retry == "backoff":
-            with pytest.raises(GangschedError, match='create the Engine with retry="on-release"'):
-                engine.reconfigure(config)
-            assert next_to_start(engine) == {"b"}
-            engine = busy(policy=old, retry="on-release")
         engine.reconfigure(config)
+        assert engine.config.retry == engine._settings.retry == config.retry
         assert next_to_start(engine.fork()) == next_to_start(engine) == {"b"}, new
 
 

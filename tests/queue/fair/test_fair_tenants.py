@@ -23,7 +23,7 @@ SORTS = {
 
 
 def engine_with(*objects, **options):
-    engine = Engine(on_warning=lambda _: None, **options)
+    engine = Engine(retry="backoff", on_warning=lambda _: None, **options)
     engine.apply(objects)
     return engine
 
@@ -204,7 +204,7 @@ def test_waiting_jobs_are_sorted_again_if_a_key_reads_the_clock(method):
 
     plugin = type("Shifts", (), {"__init__": remember_the_clock, method: first_a_then_b})
     pods = [lone_pod(name, name if method == "tenant_key" else "a") for name in "ab"]
-    core = engine_with(node("n", 8), queue("a"), queue("b"), *pods, plugins=[plugin], retry="backoff").core
+    core = engine_with(node("n", 8), queue("a"), queue("b"), *pods, plugins=[plugin]).core
     assert core.peek().name == "a"
     core.advance(SECOND)
     assert core.peek().name == "b"

@@ -15,7 +15,7 @@ from gangsched.bench.summary import summary_cells, summary_text
 from gangsched_framework.api import Action, ClusterEvent, ClusterEventWithHint, Hint, Resource, unresolvable
 from gangsched_framework.testing import make_node, make_pod, make_pods
 
-WITHOUT_PODS = make_node("n").capacity(gpu=8).obj()
+WITHOUT_PODS = make_node("n").capacity(gpu=8, pods=0).obj()
 
 
 def summary(config):

@@ -48,7 +48,7 @@ def test_settings(view: Description) -> None:
         ("podInitialBackoffSeconds", 1, "default"),
         ("podMaxBackoffSeconds", 20, "scheduler.yaml:3"),
         ("nodeOrder", "upstream", "option"),
-        ("jobOrder", "name", "default"),
+        ("jobOrder", "arrival", "default"),
         ("groupScheduling.evaluation", "greedy", "default"),
         ("groupScheduling.childOrder", "hardest", "scheduler.yaml:5"),
         ("groupScheduling.preCheck", True, "default"),

@@ -6,6 +6,7 @@ import pytest
 from attrs import evolve
 
 from gangsched import Engine, replay_trace
+from gangsched.checkpoint.version_1.restored import mend
 from gangsched_framework.objects import QUEUE_NAME, Queue
 from gangsched_framework.testing import make_node, make_pod
 
@@ -98,7 +99,5 @@ def test_a_replay_names_the_parent_to_open():
 def test_the_children_close_in_the_state_of_an_earlier_release():
     engine = applied(Queue("top"), MIDDLE, LEAF)
     engine.core.world.set_queue("top", CLOSED)
-    state = engine.lifecycle.export_state()
-    del state["statements"]
-    engine.lifecycle.restore_state(state)
+    mend(engine.core, engine.api_server, {"lifecycle": {}})
     assert engine.core.world.queues["leaf"].state == "Closed"

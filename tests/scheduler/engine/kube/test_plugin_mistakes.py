@@ -446,7 +446,9 @@ def test_toleration_by_name_takes_the_place_of_default_preemption(job):
 def test_a_rule_that_only_spares_pods_is_idle_beside_default_preemption():
     config = ported.config({"multiPoint": {"enabled": ported.named("PreemptionToleration")}})
     assert "protects no pod" in only_warning(run([], config=config))
-    assert "protects no pod" in only_warning(run([plugin(LowerPriorityPreemption, victims=lambda *_: ())]))
+    spares_all = plugin(LowerPriorityPreemption, victims=lambda *_: ())
+    assert "protects no pod" in only_warning(run([spares_all, "DefaultPreemption"]))
+    assert run([spares_all]).warnings == []
 
 
 @both_points
@@ -489,7 +491,6 @@ def held(handle):
         (plugin(placement_feasible=nothing, keeps_to_placements=True), "keeps_to_placements is never read"),
         (plugin(sort_key=lambda self, job: held(self.handle)), "define tenant_key or job_key"),
         (plugin(sort_key=nothing, job_key=lambda *_: ()), "sort_key is never called"),
-        (plugin(tenant_key=lambda *_: ()), "go by age, not priority"),
         (plugin(stateless=True, score=lambda self, *_: self.handle.clock.time), "remove stateless"),
         (plugin(pre_enqueue=lambda *_: skip()), "return None to let it pass"),
     ],
@@ -526,3 +527,9 @@ def test_declarations_are_checked_with_the_given_objects():
     check_declarations(mine, *examples)
     with pytest.raises(AssertionError, match="stateless"):
         check_declarations(mine, *examples, objects=[PriorityClass("high", 1)])
+
+
+def test_a_file_that_orders_only_the_queues_is_told_that_priorities_do_not_count():
+    config = ported.config({"queueSort": {"enabled": ported.named("Mine"), "disabled": ported.named("*")}})
+    engine = run([plugin(tenant_key=lambda *_: ())], gang(priority=1), make_pod("p").obj(), config=config)
+    assert "go by age, not priority" in only_warning(engine)

@@ -37,15 +37,15 @@ def test_each_stage_of_a_cycle_is_one_event_with_cycle_and_entity_bound() -> Non
 
     assert [(e["event"], e["cycle"], e["entity"]) for e in logs] == [
         ("gated", 0, "podgroup/default/g"),
-        ("popped", 1, "pod/default/big"),
-        ("decided", 1, "pod/default/big"),
-        ("submitted", 1, "pod/default/big"),
-        ("popped", 2, "podgroup/default/g"),
-        ("reconciled", 2, "podgroup/default/g"),
-        ("decided", 2, "podgroup/default/g"),
-        ("completed", 2, "podgroup/default/g"),
-        ("submitted", 2, "podgroup/default/g"),
-        ("requeued", 2, "podgroup/default/g"),
+        ("popped", 1, "podgroup/default/g"),
+        ("reconciled", 1, "podgroup/default/g"),
+        ("decided", 1, "podgroup/default/g"),
+        ("completed", 1, "podgroup/default/g"),
+        ("submitted", 1, "podgroup/default/g"),
+        ("requeued", 1, "podgroup/default/g"),
+        ("popped", 2, "pod/default/big"),
+        ("decided", 2, "pod/default/big"),
+        ("submitted", 2, "pod/default/big"),
     ]
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from gangsched import ConfigurationError, Engine, GangschedError, GangschedWarning, PluginError, replay_trace
+from gangsched import ConfigurationError, Engine, GangschedError, PluginError, replay_trace
 from gangsched.controllers import Controller
 from gangsched_framework import registry
 from gangsched_framework.durations import DURATION, SECOND
@@ -117,9 +117,10 @@ def test_a_table_takes_the_engine_and_a_timer_may_start_a_job():
     assert (replay.summary["path"], replay.summary["gangs"]["finished"]) == ("engine", 1)
 
 
-def test_a_fork_warns_of_state_that_is_not_exported():
-    with pytest.warns(GangschedWarning, match='"Diary": the copy starts without lines'):
-        engine_with(Diary, job("a")).fork()
+def test_a_fork_keeps_the_state_that_is_not_exported_and_a_checkpoint_refuses_it(tmp_path):
+    fork = engine_with(Diary, job("a")).fork()
+    with pytest.raises(GangschedError, match='would lose lines of plugin "Diary"'):
+        fork.save(tmp_path / "saved")
 
 
 class Raises(Controller):
@@ -215,7 +216,7 @@ def test_it_hears_of_a_pod_that_it_deletes_or_that_is_lost_or_fails():
         client.apply(failed)
 
     engine, once = acting(act, bare("running"), bare("waiting"), bare("failed", node_name="other"))
-    assert once.lines == [("deleted", "waiting"), ("deleted", "failed"), ("deleted", "running")]
+    assert once.lines == [("deleted", "waiting"), ("deleted", "running"), ("deleted", "failed")]
     assert (dict(engine.cluster.pods), engine.evicted) == ({}, {"default/running": "controller/once"})
 
 

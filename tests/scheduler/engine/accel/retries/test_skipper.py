@@ -53,7 +53,8 @@ ORDERS = {
 
 def play(path, rows, order, *, idle, until=None, shares=True):
     path.write_text("\n".join(("submit_s,duration_s,num_gpus,vc", *rows)) + "\n")
-    complaints, log, engine = Complaints(str(path), False), io.StringIO(), Engine(idle=idle, **ORDERS[order])
+    complaints, log = Complaints(str(path), False), io.StringIO()
+    engine = Engine(idle=idle, retry="backoff", **ORDERS[order])
     source = open_trace(complaints)
     player = Player(engine, source.header, complaints, log=OutcomeLog(log), declare_queues=True, until=until)
     player.watch = series = ShareSeries(engine) if shares else None

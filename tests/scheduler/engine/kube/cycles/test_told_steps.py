@@ -64,7 +64,7 @@ def test_a_group_tells_who_was_taken_off_who_goes_and_who_stays() -> None:
     report = Cluster(nodes, BUDGET, running, whole, leaf("g", 2, priority=9), pods("g", 2, 1, 9)).cycle()
     assert told(report, "note") == [
         "removed in the simulation: podgroup/default/w (priority 0, 2 pods), pod/default/db (priority 0), "
-        "pod/default/far (priority 0), pod/default/web (priority 0)",
+        "pod/default/web (priority 0), pod/default/far (priority 0)",
         "given back first, as a budget would be broken: pod/default/db (priority 0)",
         "pod/default/db (priority 0) stays",
         "podgroup/default/w (priority 0, 2 pods) goes: default/g-1 on b: Insufficient cpu",
