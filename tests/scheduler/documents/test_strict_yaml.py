@@ -11,7 +11,8 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gangsched.documents.strict_yaml import MAX_DEPTH, decode, parse, parse_json, read_text
+from gangsched.documents.strict_json import MAX_DEPTH
+from gangsched.documents.strict_yaml import decode, parse, read_text
 from gangsched.documents.yaml_lines import line_of, lines
 from gangsched_framework.errors import InputError, did_you_mean
 
@@ -156,18 +157,6 @@ def test_documents_keep_their_numbers() -> None:
 
 def test_json_with_tabs_and_character_pairs_is_read() -> None:
     assert parse('\ufeff{\n\t"a": ["\\ud83d\\ude00"]\n}'.lstrip("\ufeff"), "f") == [{"a": ["\U0001f600"]}]
-
-
-def test_one_line_of_json_is_refused_with_the_callers_line() -> None:
-    for text, want in {
-        '{"t": NaN}': "t.jsonl:7: NaN is not a finite number",
-        '{"t": 1, "t": 2}': 't.jsonl:7: key "t" already set in map',
-        '{"t": 1': "t.jsonl:7: the text is not JSON: Expecting ',' delimiter",
-        "[" * 100_000: "t.jsonl:7: the document is nested deeper than 100 levels",
-    }.items():
-        with pytest.raises(InputError) as caught:
-            parse_json(text, "t.jsonl", 7)
-        assert str(caught.value) == want
 
 
 def test_files(tmp_path: Path) -> None:

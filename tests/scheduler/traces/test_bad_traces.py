@@ -83,7 +83,7 @@ EVENTS: dict[str, tuple[dict[str, Any] | str, str]] = {
     "YAML": ("t: 2", "found no JSON at column 1"),
     "half a character": (
         '{"t": 2, "add": {"kind": "\\ud800"}}',
-        "found half a surrogate pair, but expected Unicode text",
+        "with half a surrogate pair, but expected whole characters",
     ),
     "nesting 5,000 deep": ('{"t": 2, "add": ' + "[" * 5000 + "]" * 5000 + "}", "found JSON nested too deeply"),
     "nesting 200 deep": ('{"t": 2, "add": ' + "[" * 200 + "]" * 200 + "}", "found JSON nested too deeply"),

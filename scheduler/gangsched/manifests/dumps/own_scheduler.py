@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from gangsched.documents.strict_yaml import MAX_DEPTH
+from gangsched.documents.strict_json import MAX_DEPTH
 from gangsched.manifests.dumps.facts import Facts
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw

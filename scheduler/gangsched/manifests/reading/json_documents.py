@@ -7,41 +7,22 @@ import re
 from collections.abc import Generator, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from gangsched.documents.errors import Step, found, invalid, printable
+from gangsched.documents.errors import Step, invalid, printable
+from gangsched.documents.strict_json import SURROGATE, RepeatedKey, refuse_constant, refuse_lone_surrogates, unique_keys
 from gangsched.documents.strict_yaml import Repeated, whole_or_float
 from gangsched.manifests.dumps.server import is_from_server
 from gangsched_framework.errors import InputError
 
 _SPACE = re.compile(r"[ \t\n\r]*")
-_SURROGATE = re.compile(r"\\u[dD][89a-fA-F]")
 _TOO_DEEP = "found values nested too deeply"
-
-
-class _Fault(ValueError):
-    """Input that Python's decoder accepts but we reject. The exception's text is the message for the user."""
-
-
-class _RepeatedKey(ValueError):
-    """An object has a key twice."""
-
-
-def _unique(pairs: list[tuple[str, object]]) -> dict[str, object]:
-    decoded = dict(pairs)
-    if len(decoded) != len(pairs):
-        raise _RepeatedKey
-    return decoded
-
-
-def _constant(name: str) -> object:
-    raise _Fault(found(name, "finite numbers").message)
 
 
 def _number(text: str) -> int | float:
     return whole_or_float(float(text))
 
 
-_STRICT = json.JSONDecoder(object_pairs_hook=_unique, parse_float=_number, parse_constant=_constant)
-_FAST = json.JSONDecoder(parse_float=_number, parse_constant=_constant)
+_STRICT = json.JSONDecoder(object_pairs_hook=unique_keys, parse_float=_number, parse_constant=refuse_constant)
+_FAST = json.JSONDecoder(parse_float=_number, parse_constant=refuse_constant)
 _LENIENT = json.JSONDecoder()
 _LIST_START = re.compile(
     r"""\{\s*(?:"(?:apiVersion|kind|metadata)"\s*:\s*(?:"[^"\\]*"|\{[^{}]*\})\s*,\s*){0,3}"items"\s*:\s*\["""
@@ -127,7 +108,7 @@ class JsonReader:
         if text.startswith("]", position):
             try:
                 rest, end = _STRICT.raw_decode(match[0] + text[position : position + 2**16])
-            except (ValueError, RecursionError):
+            except (InputError, ValueError, RecursionError):
                 pass
             else:
                 end += position - len(match[0])
@@ -146,22 +127,25 @@ class JsonReader:
             if message.endswith(" at"):  # Python's message leads up to a position
                 message += f" column {error.colno}"
             raise _at(name, text, error.pos, invalid(message)) from None
-        except _Fault as fault:
+        except InputError as fault:
             path, position = _place_of_fault(text, start, _FAST)
-            raise _at(name, text, position, invalid(str(fault), *steps, *path)) from None
+            raise _at(name, text, position, fault.under(*steps, *path)) from None
         except RecursionError:
             raise _at(name, text, start, invalid(_TOO_DEEP)) from None
         except ValueError as error:  # a number of more digits than Python converts
             raise _at(name, text, start, invalid(f"found a number that is too long ({printable(error)})")) from None
-        if _SURROGATE.search(text, start, end):
-            _refuse_half_characters(name, text, start, value)
+        if SURROGATE.search(text, start, end):
+            try:
+                refuse_lone_surrogates(value)
+            except InputError as fault:
+                raise _at(name, text, start, fault) from None
         return value, end
 
     def _decode(self, start: int) -> tuple[Any, int]:
         text, unchecked = self._text, self._trusted or self._told
         try:
             value, end = (_FAST if unchecked else _STRICT).raw_decode(text, start)
-        except _RepeatedKey:
+        except RepeatedKey:
             value, end = _FAST.raw_decode(text, start)
             path, position = _place_of_fault(text, start, _STRICT)
             self._repeated(str(path[-1]), _line(text, position))
@@ -239,31 +223,7 @@ def _place_of_fault(text: str, position: int, decoder: json.JSONDecoder) -> tupl
 def _decodes(text: str, position: int, decoder: json.JSONDecoder) -> bool:
     try:
         decoder.raw_decode(text, position)
-    except ValueError:
-        return False
-    return True
-
-
-def _refuse_half_characters(name: str, text: str, start: int, document: object) -> None:
-    """Reject an escaped lone surrogate. It is not a character, and could not be written out again."""
-    waiting: list[object] = [document]
-    while waiting:
-        value = waiting.pop()
-        if isinstance(value, dict):
-            waiting += value.keys()
-            waiting += value.values()
-        elif isinstance(value, list):
-            waiting += value
-        elif isinstance(value, str) and not _encodes(value):
-            raise _at(
-                name, text, start, found(f'text "{printable(value)}" with half a surrogate pair', "whole characters")
-            )
-
-
-def _encodes(value: str) -> bool:
-    try:
-        value.encode("utf-8")
-    except UnicodeEncodeError:
+    except (InputError, ValueError):
         return False
     return True
 
