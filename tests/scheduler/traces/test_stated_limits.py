@@ -86,7 +86,7 @@ class Longest:
         ([job(gpus=4, workers=4, nodes=2)], {}, "not modelled: nodes"),
         ([job(TresPerNode="gres/gpu:4")], {}, "not modelled: TresPerNode"),
         ([job(start=5)], {"nodes": None}, "the recorded waits come from another cluster"),
-        ([job()], {"seed": 1}, "with replacement lengthens waits"),
+        ([job()], {"seed": 1, "resample": "jobs"}, "with replacement lengthens waits"),
         ([job(gpus=12, pods=3, minimum=2)], {}, "1 job started with its minimum number of pods"),
         ([job(gpus=8), job(submit=1, duration=5)], {"policy": "srtf"}, "the time after an eviction"),
         ([job(gpus=8)] * 2, {"policy": "conservative", "plugins": [Longest]}, "which reservation moves"),
@@ -104,9 +104,9 @@ def test_a_faithful_replay_has_no_warning(policy):
 @pytest.mark.usefixtures("sweeps_without_workers")
 def test_compare_and_sweep_keep_the_warnings(saved):
     trace = saved("submit,duration,gpus,gpu_type\n0,10,1,a100\n", "jobs.csv")
-    compared = compare(trace, "1x8gpu", policies=["fifo", "easy"], seed=1).warnings
+    compared = compare(trace, "1x8gpu", policies=["fifo", "easy"], seed=1, resample="jobs").warnings
     assert [text.split()[:3] for text in compared] == [["resampling", "by", "drawing"], ["the", "jobs'", "GPU"]]
-    assert sweep(trace, "1x8gpu", policies="fifo", seeds=2, processes=1).warnings == compared
+    assert sweep(trace, "1x8gpu", policies="fifo", seeds=2, resample="jobs", processes=1).warnings == compared
 
 
 def test_an_swf_job_without_a_summary_line_runs_for_the_sum_of_its_parts(saved):

@@ -67,8 +67,8 @@ def test_a_copy_has_its_own_group_and_keeps_its_queue():
         group = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "PodGroup"}
         items += [group | {"metadata": listed.metadata(name, row["submit"]), "spec": {"minMember": 2, "queue": name}}]
         items += pods
-    jobs = replay_trace(saved(items), "2x8gpu", policy="fifo", seed=1, quiet=True).jobs
-    drawn = replay_trace(ROWS[:6], "1x8gpu", policy="fifo", seed=1, quiet=True).jobs
+    jobs = replay_trace(saved(items), "2x8gpu", policy="fifo", seed=1, resample="jobs", quiet=True).jobs
+    drawn = replay_trace(ROWS[:6], "1x8gpu", policy="fifo", seed=1, resample="jobs", quiet=True).jobs
     assert len({job["name"] for job in drawn}) < 6
     assert [(job["queue"], job["pods"], job["recorded_wait"]) for job in jobs] == [
         (job["name"], 2, None) for job in drawn
@@ -84,6 +84,7 @@ def test_seeds_compare_policies_on_a_list():
     assert [row["queued_mean"] for row in of_list.resamples] == [row["queued_mean"] for row in of_table.resamples]
 
 
-def test_with_outages_a_seed_leaves_the_jobs_of_a_list_as_released():
+def test_with_outages_a_seed_moves_the_jobs_of_a_list_as_it_does_without():
     trace = saved([each for row in ROWS for each in job_with_pods(**row)])
-    assert times(trace, seed=3, mtbf="9000d") == times(trace)
+    assert times(trace, seed=3, mtbf="9000d") == times(trace, seed=3, resample="days") != times(trace)
+    assert times(trace, seed=3, mtbf="9000d", resample="none") == times(trace)

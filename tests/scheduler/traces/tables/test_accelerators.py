@@ -69,3 +69,29 @@ def test_what_counts_as_the_nodes_accelerator(resources, added, place, warning):
     replay = noted([row("a")], nodes=nodes(*resources), add_nodes=added)
     assert [name[:4] for name in replay.bindings.values()] == [place] * bool(place)
     assert [warning in line for line in replay.notes if "warning: " in line] == [True] * bool(warning)
+
+
+@pytest.mark.parametrize(
+    ("name", "is_accelerator"),
+    [("Ascend910", True), ("ascend-1980", True), ("Ascend310P-memory", False), ("Ascend310P-core", False)],
+)
+def test_a_whole_ascend_is_an_accelerator(name, is_accelerator):
+    replay = noted([row("a")], nodes=nodes(f"huawei.com/{name}"))
+    assert (replay.jobs[0]["placed"] is not None) == is_accelerator
+
+
+def tainted(resource, key, effect="NoSchedule"):
+    (free,) = nodes(resource)
+    return free | {"spec": {"taints": [{"key": key, "value": "present", "effect": effect}]}}
+
+
+@pytest.mark.parametrize("policy", ["fifo", "easy", "drf", "kube", "kueue", "volcano"])
+@pytest.mark.parametrize("resource", [NVIDIA, AMD])
+def test_a_job_with_gpus_tolerates_the_taint_named_after_its_device(policy, resource):
+    replay = noted([row("a"), row("b", gpus=0, cpu=1)], nodes=[tainted(resource, resource)], policy=policy, until="1d")
+    assert [job["name"] for job in replay.jobs if job["placed"] is not None] == ["a"]
+
+
+@pytest.mark.parametrize(("key", "effect"), [("dedicated", "NoSchedule"), (AMD, "NoSchedule"), (NVIDIA, "NoExecute")])
+def test_any_other_taint_keeps_a_job_away(key, effect):
+    assert noted([row("a")], nodes=[tainted(NVIDIA, key, effect)]).jobs[0]["placed"] is None
