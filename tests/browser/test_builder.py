@@ -291,7 +291,7 @@ def test_an_export_without_the_server_does_not_blame_the_scenario(page):
 def test_the_fairness_view_shows_proportions_turns_and_a_loan_and_exports_for_its_policies(page):
     click(page, "Three teams")
     expect(page.get_by_label("Proportion order").locator(".order li")).to_have_count(12)
-    expect(page.locator("#fairness .error")).to_have_count(2)  # speech has all its pods, so its limit is no news
+    expect(page.locator("#fairness .error")).to_have_count(0)  # speech has all its pods, so its limit is no news
     expect(page.get_by_label("Deserved against allocated")).not_to_contain_text("loan")
     enter(page, "Weight", "2")
     expect(page.get_by_label("Deserved against allocated")).to_contain_text("of that is a loan")

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from gangsched.builder.documents import get
-from gangsched.builder.exchange import export, import_sources
+from gangsched.builder.exchange import export, export_fairness, import_sources
 from gangsched.builder.fairness import fairness
 from gangsched.builder.recorder import record
 from gangsched.builder.remedies import why
@@ -32,11 +32,16 @@ def _import(request: Document) -> Document:
     return import_sources(source_of(str(file.get("name")), file["text"]) for file in files)
 
 
+def _export(request: Document) -> Document:
+    entries = expand(request.get("rows"))
+    return export_fairness(entries) if request.get("view") == "fairness" else export(entries)
+
+
 ACTIONS: Mapping[str, Callable[[Document], Document]] = {
     "cycle": lambda request: record(expand(request.get("rows"))),
     "fairness": lambda request: fairness(expand(request.get("rows"))),
     "why": lambda request: why(expand(request.get("rows")), str(request.get("name"))),
-    "export": lambda request: export(expand(request.get("rows"))),
+    "export": _export,
     "import": _import,
 }
 

@@ -1,6 +1,8 @@
 """Import, export, bad input and limits."""
 
 import json
+import re
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -13,7 +15,7 @@ from gangsched.documents import strict_yaml
 from tests.budget import seeds
 from tests.scheduler.builder.scenarios import ask, imported, preset, random_rows, result, row
 from tests.scheduler.cli.command import gangsched
-from tests.scheduler.why.manifests import as_list, dumped, node, pod, queue
+from tests.scheduler.why.manifests import as_list, dumped, node, pod, queue, template, vcjob
 
 EXAMPLES = Path(__file__).resolve().parents[3] / "examples"
 JOB = """
@@ -64,6 +66,35 @@ def test_an_exported_preset_runs_alike_and_imports_with_its_stages(title, tmp_pa
 @pytest.mark.parametrize("seed", seeds(1, 30))
 def test_so_does_a_random_scenario(seed, tmp_path):
     check_export(random_rows(seed), tmp_path)
+
+
+TWO_TEAMS = [
+    row("node", "n", cpu=16),
+    row("queue", "a", weight=1),
+    row("queue", "b", weight=3),
+    row("pods", "of-a", queue="a", count=10, cpu=2, until=3),
+    row("pods", "of-b", queue="b", count=10, cpu=2, stage=2),
+]
+
+
+@pytest.mark.parametrize("rows", [TWO_TEAMS, preset("Three teams")], ids=["two teams in stages", "preset"])
+def test_an_export_from_the_fairness_view_gives_its_shares_under_each_policy_that_it_names(rows, tmp_path):
+    exported, shown = ask("export", rows, view="fairness"), ask("fairness", rows)
+    (tmp_path / "scenario.yaml").write_text(exported["yaml"])
+    assert re.findall(r"--policy (\w+)", exported["note"]) == list(shown)
+    for policy, shares in shown.items():
+        printed = gangsched("run", "-f", str(tmp_path / "scenario.yaml"), "--policy", policy, "-o", "json").stdout
+        bound = Counter(pod.removeprefix("default/").partition("-")[0] for pod in json.loads(printed)["bindings"])
+        assert bound == {each["name"]: each["allocated"]["pods"] for each in shares["queues"] if each["allocated"]}
+    assert ask("cycle", imported(exported["yaml"]))["steps"] == ask("cycle", rows)["steps"]
+
+
+def test_an_export_from_the_fairness_view_warns_if_volcano_would_decide_otherwise():
+    """Volcano's default configuration reads no hierarchy."""
+    jobs = [vcjob(name, 8, template(gpus=1), queue=name, minAvailable=1) for name in "ab"]
+    rows = imported(as_list([node("n"), queue("a"), queue("b"), *jobs]))
+    rows[1] |= {"hierarchy": "root/a", "weights": "1/3"}
+    assert ask("export", rows, view="fairness")["note"].startswith("Warning: gangsched run --policy hdrf ends")
 
 
 @pytest.mark.parametrize("folder", ["walkthrough", "volcano"])
