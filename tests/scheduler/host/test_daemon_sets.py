@@ -168,3 +168,35 @@ def test_a_failed_node_loses_its_daemon_pod_until_it_is_repaired():
     assert (places(engine), engine.recent_failures()) == ({}, [])
     engine.api_server.repair_node("a")
     assert places(engine) == {"logs-a": "a"}
+
+
+# --- updateStrategy: OnDelete -----------------------------------------------------------------------------------------
+
+
+def versioned(image, strategy="OnDelete"):
+    return app("DaemonSet", "logs", template(containers=container(image=image)), updateStrategy={"type": strategy})
+
+
+def images(engine):
+    return {each.node_name: each.spec.containers[0].image for each in engine.cluster.pods.values()}
+
+
+def test_under_on_delete_only_replacements_and_new_nodes_get_the_new_template(tmp_path):
+    engine = then(ran(node("a"), node("b"), versioned("v1")), versioned("v2"))
+    assert (images(engine), engine.warnings) == ({"a": "v1", "b": "v1"}, [])
+    engine.save(tmp_path / "saved")
+    for each in (engine.fork(), Engine.load(tmp_path / "saved"), engine):
+        each.evict("pod/logs-a")
+        assert images(then(each, node("c"))) == {"a": "v2", "b": "v1", "c": "v2"}
+
+
+def test_a_rolling_update_replaces_the_pods_that_on_delete_had_kept():
+    engine = then(ran(node("a"), versioned("v1")), versioned("v2"))
+    assert images(then(engine, versioned("v2", "RollingUpdate"))) == {"a": "v2"}
+
+
+@pytest.mark.parametrize("target", ["daemonset/logs", versioned("v1")], ids=["by name", "by manifest"])
+def test_a_deleted_daemon_set_leaves_no_note_of_its_strategy(target):
+    engine = ran(node("a"), versioned("v1"))
+    engine.delete(target)
+    assert not any(engine.decoder.context.facts.values())
