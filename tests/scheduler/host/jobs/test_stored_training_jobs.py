@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from gangsched import Engine
-from tests.scheduler.host.running import at, created, then, uids
-from tests.scheduler.why.manifests import node, template, with_meta
+from tests.scheduler.host.running import app, at, created, then, uids
+from tests.scheduler.why.manifests import GPU, node, template, with_meta
 from tests.training_manifests import EXCLUSIVE_JOBS, job_set, replicated
 
 
@@ -41,3 +41,37 @@ def test_a_step_that_had_started_out_of_order_runs_on(engine):
     engine.run()
     assert sum("ordered" in key for key in engine.bindings) == 2
     assert sum("ordered" in key for key in then(engine, node("large", 16)).bindings) == 3
+
+
+# --- workloads that 1.13.0 did not judge ------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def unjudged():
+    """The leading pods of mpi, tf and set have succeeded, and so has one worker of busy. The pod next needs 7 GPUs."""
+    return Engine.load(Path(__file__).parent / "stored" / "unjudged-1.13.0.json.gz")
+
+
+@pytest.mark.parametrize("job", ["mpijob/mpi", "tfjob/tf", "jobset/set"])
+def test_a_job_whose_rule_of_success_was_met_frees_its_gpus(unjudged, job):
+    for each in (unjudged.fork(), unjudged):
+        each.run()
+        assert (pods_of(each, job.partition("/")[2]), each.job_state(job)) == ([], "complete")
+        assert "default/next" in each.bindings
+
+
+def test_a_job_whose_leader_still_runs_goes_on(unjudged):
+    unjudged.run()
+    assert (pods_of(unjudged, "busy"), unjudged.job_state("tfjob/busy")) == (
+        ["busy-chief-0", "busy-worker-1"],
+        "active",
+    )
+
+
+def test_a_blocked_stateful_set_takes_its_new_template_when_that_is_applied_again(unjudged):
+    """1.13.0 dropped a template that a pending pod blocked, so the file lacks it, and only warns of that."""
+    assert any("delete that pod and apply the manifest again" in warning for warning in unjudged.warnings)
+    smaller = template(2, nodeSelector={"kubernetes.io/hostname": "for-db"})
+    then(unjudged, app("StatefulSet", "db", smaller, replicas=3), node("for-db", 12))
+    pods = [pod for pod in unjudged.cluster.pods.values() if pod.name.startswith("db")]
+    assert [(pod.node_name, pod.incoming.requested.get(GPU)) for pod in pods] == [("for-db", 2)] * 3
