@@ -19,7 +19,6 @@ from gangsched.why.answers.waiting_jobs import groups_with_pods
 from gangsched.why.caveats import gates_document
 from gangsched.why.evidence.observed import without_unread_volumes
 from gangsched.why.explain.explanation import explain_text
-from gangsched.why.input_notes import coscheduling_preemption
 from gangsched.why.state.cluster import Cluster
 from gangsched_framework.entity_key import COMPOSITE_POD_GROUP, POD, POD_GROUP, EntityKey
 from gangsched_framework.errors import GangschedError
@@ -63,8 +62,7 @@ def explain(what: str, no_run: bool, output: str, **given: Any) -> None:
     if (given_cluster := Cluster(engine)).lacks_volumes:
         warn(given_cluster.caveats.of_volumes(list(given_cluster.pods.values())))
         without_unread_volumes(engine)
-    own_pods = (pod for pod in given_cluster.pods.values() if not given_cluster.facts.was_routed(pod))
-    warn(coscheduling_preemption([*given_cluster.view.forest.groups(), *own_pods]))
+    warn(given_cluster.caveats.of_coscheduling(given_cluster.pods.values(), given_cluster.view.forest.groups()))
     had_pods = groups_with_pods(engine)
     reports = [] if no_run else engine.run()
     warn(engine.surprises)

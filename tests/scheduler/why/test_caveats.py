@@ -106,7 +106,8 @@ def test_left_out_plugins_are_caveats_for_the_pods_that_they_judge(tmp_path):
         "kind": "KubeSchedulerConfiguration",
         "profiles": profiles,
     }
-    loaded(*coscheduled("co"), pod("lone", schedulerName="co"), pod("other"), config=config).save(tmp_path / "saved")
+    lone_pods = pod("lone", schedulerName="co"), pod("other", priority=-1)
+    loaded(*coscheduled("co"), *lone_pods, config=config).save(tmp_path / "saved")
     engine = Engine.load(tmp_path / "saved")
     named = [[rule.split()[1] for rule in engine.why(name).not_modelled] for name in ("g", "lone", "other")]
     assert named == [["Coscheduling", "NodeResourceTopologyMatch", "preemption"], ["NodeResourceTopologyMatch"], []]

@@ -101,10 +101,12 @@ def test_an_answer_names_hami_for_a_pod_that_asks_for_its_slots_also_after_a_che
 # --- Coscheduling -----------------------------------------------------------------------------------------------------
 
 
-def coscheduled(scheduler):
+def coscheduled(scheduler, running_priority=-1, **spec):
+    """A gang of the priority 0 waits beside a running pod, which it cannot replace with both its members."""
     meta = {"labels": {"scheduling.x-k8s.io/pod-group": "g"}}
     gang = obj("scheduling.x-k8s.io/v1alpha1", "PodGroup", "g", spec={"minMember": 2})
-    return [node("n"), gang, *(pod(name, meta=meta, schedulerName=scheduler) for name in "ab")]
+    old = pod("old", nodeName="n", priority=running_priority)
+    return [node("n"), old, gang, *(pod(name, meta=meta, schedulerName=scheduler, **spec) for name in "ab")]
 
 
 def test_an_answer_about_a_group_of_coscheduling_says_that_its_preemption_is_not_judged():
@@ -120,6 +122,21 @@ def test_commands_say_so_without_a_configuration(command):
     Path("in.json").write_text(as_list(coscheduled("default-scheduler")))
     write_trace(coscheduled("default-scheduler"))
     assert POD_BY_POD in " ".join(gangsched(*command.split()).output.split())
+
+
+@pytest.mark.parametrize(
+    "command", ["why podgroup/g -f in.json", "explain podgroup/g -f in.json", "replay trace.jsonl"]
+)
+@pytest.mark.parametrize(
+    ("fields", "options"),
+    [({"running_priority": 0}, ""), ({"preemptionPolicy": "Never"}, ""), ({}, "--policy fifo")],
+    ids=["no lower priority", "it never preempts", "the policy never preempts"],
+)
+def test_no_command_mentions_that_preemption_where_nothing_could_be_evicted(command, fields, options):
+    manifests = coscheduled("default-scheduler", **fields)
+    Path("in.json").write_text(as_list(manifests))
+    write_trace(manifests)
+    assert POD_BY_POD not in " ".join(gangsched(*command.split(), *options.split()).output.split())
 
 
 @pytest.mark.parametrize("scheduler", ["volcano", "gangsched"])

@@ -181,7 +181,6 @@ def test_a_pod_that_is_updated_without_its_operators_group_keeps_it(tmp_path):
     assert replay.warnings == [
         "t.jsonl:4: Pod/default/a-worker-0: found another group, but expected the same as before "
         "(the pod keeps its group)",
-        "Coscheduling's preemption is not judged: it evicts for one pod at a time, even for a gang that can never fit",
     ]
 
 
