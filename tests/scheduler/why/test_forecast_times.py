@@ -97,8 +97,8 @@ def test_an_applied_job_with_further_completions_ends_with_the_last_one_or_at_it
 def test_a_job_that_still_runs_further_completions_is_not_said_to_have_ended():
     array = plain("array", 1, template(meta=lasting(duration="20s"), priority=10), completions=9)
     found = forecast(loaded(node("n"), node("m"), timed("long", 100, on="m"), array, pod("p")))
-    assert found.after == ("pod/default/long", "job/default/array")
-    assert found.text().endswith("1m 40s, after the end of pod/default/long, some pods of job/default/array.")
+    assert found.after == ("job/default/array", "pod/default/long")  # both end at once, so the younger is first
+    assert found.text().endswith("1m 40s, after the end of some pods of job/default/array, pod/default/long.")
 
 
 @pytest.mark.parametrize(("deadline", "expected"), [(19, 7 * 19), (20, 60)])

@@ -5,16 +5,19 @@ import re
 import pytest
 from attrs import evolve
 
+from gangsched import make_pod
 from tests.plugins.queue_sort.elastic import by_job, gang, node, play, queue, replicas
 
-RIVAL = [node("n0", 4), node("n1", 4, "r1"), queue("b"), *gang("b", "b", 9, 9)]
+ELSEWHERE = make_pod("old").requests(gpu=4).node("n2").obj()
+RIVAL = [node("n0", 4), node("n1", 4, "r1"), node("n2", 4, "r2"), ELSEWHERE, queue("b", 9), *gang("b", "b", 13, 13)]
+"""Queue b deserves more than the 8 free GPUs, so no other queue gets a loan."""
 GANG = gang("a", "a", 6, 6)
 SCENES = {
     "gang": ([queue("a"), *GANG], True),
     "tree": ([queue("a"), *replicas("a", "a", 2, size=5)], True),
     "growth": ([queue("a"), *replicas("a", "a", 6)], True),
     "capability": ([queue("a", capability=5), *GANG], False),
-    "guarantee": ([queue("a"), queue("c", guarantee=3), *GANG], False),
+    "guarantee": ([queue("a"), queue("c", guarantee=7), *GANG], False),
     "closed": ([evolve(queue("a"), state="Closed"), *GANG], False),
     "no queue": (GANG, False),
     "too large": ([queue("a"), *gang("a", "a", 9, 9)], False),

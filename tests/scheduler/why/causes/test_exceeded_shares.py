@@ -1,6 +1,6 @@
 """What ``why`` and ``explain`` say of a gang that waits for its queue's share."""
 
-from gangsched import make_pod_group, make_queue
+from gangsched import make_pod, make_pod_group, make_queue
 from tests.scheduler.built_gangs import engine_with, pods, with_copies
 
 
@@ -13,10 +13,19 @@ def two_teams(minimum):
     return engine_with(*objects, gpus=8, policy="proportion")
 
 
+def without_loan():
+    """Of 12 GPUs, team-a deserves 2 and team-b 8. Only 6 are free, so team-a gets no loan for its gang of 6."""
+    objects = [make_pod("old").requests(gpu=6).node("n0").obj()]
+    for name, size, weight in (("a", 6, 1), ("b", 9, 4)):
+        group = make_pod_group(name).min_count(size).in_queue(f"team-{name}").obj()
+        objects += [make_queue(f"team-{name}").weight(weight).obj(), group, *pods(name, *range(size))]
+    return engine_with(*objects, gpus=12, policy="proportion")
+
+
 def test_the_amount_is_that_of_the_whole_minimum(tmp_path):
-    for each in with_copies(two_teams(minimum=6), tmp_path):
-        assert "6 would exceed deserved 4" in each.why("a").summary
-        each.apply(make_queue("team-a").weight(3).obj())  # it now deserves 6
+    for each in with_copies(without_loan(), tmp_path):
+        assert "6 would exceed deserved 2" in each.why("a").summary
+        each.apply(make_queue("team-a").weight(9).obj())
         each.run()
         assert len(each.bindings) == 6
 
@@ -29,7 +38,7 @@ def test_a_job_that_has_its_minimum_counts_one_more_pod():
 
 
 def test_explain_does_not_blame_a_plugin_that_has_let_the_gang_pass(tmp_path):
-    for each in with_copies(two_teams(minimum=6), tmp_path):
+    for each in with_copies(without_loan(), tmp_path):
         explanation = each.explain("a-0")
         assert "0 attempts" in str(explanation)
         assert "rejected by" not in str(explanation)

@@ -37,9 +37,9 @@ def table(engine):
     return [" ".join(line.split()) for line in run_summary(engine, (), 400).splitlines()]
 
 
-def three_queues(policy, job_of_a, gpus=8):
+def three_queues(policy, job_of_a, gpus=8, job_of_c=()):
     engine = Engine(policy=policy)
-    jobs = [*job_of_a, *elastic("b", 8), *elastic("c", 8)]
+    jobs = [*job_of_a, *elastic("b", 8), *(job_of_c or elastic("c", 8))]
     if policy == "volcano":
         jobs = [evolve(each, scheduler_name="volcano") if isinstance(each, Pod) else each for each in jobs]
     engine.apply(node("n", gpus), *map(Queue, "abc"), jobs)
@@ -47,10 +47,16 @@ def three_queues(policy, job_of_a, gpus=8):
     return engine
 
 
+def beside_a_waiting_gang(policy, job_of_a):
+    """Each queue deserves 2 of 6 GPUs. Those of c stay free, because its gang is too large for the cluster."""
+    too_large = make_pod_group("c").min_count(8).annotation(QUEUE_NAME, "c").obj()
+    return three_queues(policy, job_of_a, gpus=6, job_of_c=[too_large, *members("c", 8)])
+
+
 @pytest.mark.parametrize("policy", ["proportion", "volcano"])
 @pytest.mark.parametrize("size", [8, 20])
 def test_the_queue_is_the_cause_if_the_next_pod_fits(policy, size):
-    engine = three_queues(policy, elastic("a", size))
+    engine = beside_a_waiting_gang(policy, elastic("a", size))
     (answer, *_) = engine.why()
     assert answer.brief.startswith(f"queue: needs {size - 2} more pods of 1 GPU. The nodes have room for some, but ")
     assert "queue a" in answer.summary
@@ -65,7 +71,7 @@ def test_capacity_is_the_cause_if_the_next_pod_does_not_fit():
 def test_an_optional_child_needs_room_for_its_whole_minimum(size, cause):
     root = make_composite_pod_group("a").min_group_count(1).annotation(QUEUE_NAME, "a").obj()
     tree = [root, *child("x", "a", 2), *child("y", "a", size), *child("z", "a", size)]
-    assert three_queues("proportion", tree).why()[0].cause == cause
+    assert beside_a_waiting_gang("proportion", tree).why()[0].cause == cause
 
 
 @pytest.mark.parametrize(

@@ -54,8 +54,11 @@ def test_the_guarantee_is_named_and_lowering_it_starts_the_job(config, queues, m
 
 def test_no_guarantee_is_blamed_if_the_weights_hold_the_job():
     rival = queued(*gang(8, 8, name="rival"), to="heavy")
+    running = queued(*gang(4, name="earlier"))
     queues = guaranteed("research", 2), queue("batch"), queue("heavy", weight=3)
-    engine = loaded(*NODES, *queues, *rival, *queued(*gang(8, name="j")), config=FAIR)
+    engine = loaded(*NODES, *queues, *running, config=FAIR)
+    engine.run()
+    engine.apply([*rival, *queued(*gang(8, name="j"))])
     answer = next(each for each in engine.why() if each.job == "podgroup/default/j")
     assert "would exceed deserved" in answer.summary
     assert "guaranteed" not in " ".join(lines(answer))

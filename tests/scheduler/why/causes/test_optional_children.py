@@ -113,7 +113,7 @@ def test_fit_says_if_one_more_copy_would_start_in_part(minimum):
 
 
 def test_the_shares_name_a_fair_order_that_sets_no_limit():
-    assert engine_with(node("n"), policy="drf").shares().policy == "QueueDRF, DRF (Proportion measures)"
+    assert engine_with(node("n"), policy="drf").shares().policy == "QueueDRF, Priority, DRF (Proportion measures)"
 
 
 def test_volcano_warns_that_the_gangs_of_a_tree_leave_its_queue():

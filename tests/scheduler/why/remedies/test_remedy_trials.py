@@ -97,7 +97,7 @@ def test_a_small_cluster_ends_the_jobs_in_more_steps(large):
 )
 def test_a_remedy_says_if_other_jobs_take_most_of_the_new_nodes(ahead, caveat):
     elsewhere = node("b", 1), pod("small", 1)
-    manifests = *FULL, *elsewhere, *(pod(f"ahead-{n}") for n in range(ahead)), pod("j")
+    manifests = *FULL, *(pod(f"ahead-{n}") for n in range(ahead)), pod("j"), *elsewhere
     assert offer("add-nodes", *manifests) == [f"add {ahead + 1} nodes like a (8 GPUs, 32 CPUs){caveat}"]
 
 
