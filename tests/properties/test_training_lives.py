@@ -9,6 +9,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched.manifests.workloads.deadlines import ttl_of
+from gangsched.manifests.workloads.gangs import is_created_late
 from gangsched.manifests.workloads.keys import workload_key
 from gangsched_framework.durations import SECOND
 from tests.budget import seeds
@@ -45,8 +46,6 @@ class Life:
     def __init__(self, seed, policy, gangs):
         self.random = Random(seed)
         self.scheduler = "volcano" if policy == "volcano" else "default-scheduler"
-        self.admits_whole_jobs = (policy, gangs) != ("kueue", "always")
-        """Under LeaderReady, a gang's minimum is 1, and Kueue's preset admits such a gang in part and for good."""
         self.has_clock = self.random.random() < 0.5
         self.engine = Engine(policy=policy, operator_gangs=gangs, finish_by_duration=self.has_clock)
         self.engines = [self.engine]
@@ -137,7 +136,7 @@ class Life:
         if kind == "LeaderWorkerSet":
             leader, worker = self.template(may_end=False), self.template(may_end=False)
             annotations = EXCLUSIVE_GROUPS if is_exclusive else None
-            start = choice(["LeaderReady", "LeaderCreated"]) if self.admits_whole_jobs else "LeaderCreated"
+            start = choice(["LeaderReady", "LeaderCreated"])
             return [leader_worker_set(leader, worker, name, annotations=annotations, startupPolicy=start)]
         order = choice(["none", "InOrder", "dependsOn"])
         retries = {"backoffLimit": choice([0, 6])}
@@ -189,7 +188,10 @@ def test_a_random_life(seed, policy, gangs):
     life.make_room()
     engine = life.engine
     active = [job for job in life.jobs if engine.job_state(job) == "active"]
-    waiting = [each for job in active for each in life.pods_of(job) if not each.node_name]
+    # As in a cluster, a gang never starts if it needs pods that are created only after its first ones run.
+    deadlocked = [job for job in active if any(map(is_created_late, life.pods_of(job)))]
+    assert [each.name for job in deadlocked for each in life.pods_of(job) if each.node_name] == []
+    waiting = [each for job in active if job not in deadlocked for each in life.pods_of(job) if not each.node_name]
     assert [each.name for each in waiting if each.key not in engine.core.world.pods] == []
     # As in a cluster, a gang's replacement waits for ever if too many of the other members have ended.
     has_ended_members = engine.api_server.workloads.has_succeeded_pods

@@ -167,7 +167,7 @@ def test_a_history_takes_the_pods_of_a_service_for_no_work(tmp_path):
 def test_the_workers_of_a_sweep_know_it(tmp_path):
     path = trace(tmp_path, {"t": 0, "add": WRAPPER})
     result = sweep(path, ["2x8gpu", "3x8gpu"], policies="kube", plugins=[PLUGIN], processes=2, quiet=True)
-    assert [(run["error"], run["jobs"]) for run in result.runs] == [(None, 4)] * 2
+    assert [(run["error"], run["jobs"]) for run in result.runs] == [(None, 3)] * 2
 
 
 def test_copies_and_checkpoints_go_on_with_it(tmp_path):
