@@ -25,7 +25,13 @@ SECRET = "madeup"
 """A short word in lower case passes for a name, so no guess from its form can find it."""
 CREATED = "2026-03-01T10:00:00Z"
 PLUGIN = """
-from gangsched.kinds import Gang, WorkloadKind, as_gang
+from gangsched.kinds import CustomKind, Gang, WorkloadKind, as_gang
+
+class Budgets:
+    custom_kinds = (CustomKind("example.com/v1", "Budget"),)
+
+    def filter(self, state, pod, node):
+        return None
 
 class Render(WorkloadKind):
     api, kind = "example.com/v1", "Render"
@@ -35,7 +41,7 @@ class Render(WorkloadKind):
         pods = workload.role("worker", workload.spec["worker"], workers, "spec", "worker")
         return as_gang(workload, pods, Gang(workload.name))
 """
-RENDER = ("--plugin", "render.py:Render")
+RENDER = ("--plugin", "render.py:Render", "--plugin", "render.py:Budgets")
 DECIDE = {
     "PodSpec": "containers initContainers volumes resources resourceClaims overhead nodeName nodeSelector affinity"
     " tolerations topologySpreadConstraints os runtimeClassName schedulerName schedulingGates schedulingGroup"
@@ -116,7 +122,7 @@ def test_the_secrets_are_in_the_usual_places():
 
 def test_a_link_holds_no_secret_and_the_same_pods():
     manifests = with_secrets([node("n"), pod("p"), *workloads()])
-    rows = imported(*manifests)["rows"]
+    rows = imported(*manifests, render())["rows"]
     assert secrets_in(json.dumps(rows)) == []
     full, kept = Engine(), Engine()
     full.apply(*manifests)
@@ -156,7 +162,7 @@ def test_an_import_keeps_what_decides_in_kueues_configuration(is_wrapped):
 @pytest.fixture
 def cluster(serve):
     Path("render.py").write_text(PLUGIN)
-    manifests = [*with_secrets([node("n"), pod("p", 1), *workloads()]), render()]
+    manifests = [*with_secrets([node("n"), pod("p", 1), *workloads()]), render(), render() | {"kind": "Budget"}]
     manifests = [with_meta(each, creationTimestamp=CREATED) for each in manifests]
     serve(*deepcopy(manifests))
     return manifests
@@ -166,13 +172,14 @@ def cluster(serve):
 def test_a_dump_holds_no_secret(cluster, output):
     dumped = gangsched("dump", "--context", "prod", "-o", output, *RENDER)
     assert (dumped.exit_code, secrets_in(dumped.stdout, dumped.stderr)) == (0, [])
-    assert all(word in dumped.stdout for word in ("film", "final", "PyTorchJob", "SparkApplication"))
+    assert all(word in dumped.stdout for word in ("Render", "Budget", "final", "PyTorchJob", "SparkApplication"))
 
 
 def test_a_recording_holds_no_secret(cluster):
-    read = texts_in_plugins(Engine(plugins=[RENDER[1]]).registry)
-    recorder = Recorder(Path("r.jsonl"), "test", CREATED, lambda _: None, read_by_plugins=read)
-    recorded = [each for each in cluster if each["kind"] in ("Node", "Pod", "Job", "JobSet", "PyTorchJob")]
+    engine = Engine(plugins=RENDER[1::2])
+    kinds, read = engine.decoder.context.kinds, texts_in_plugins(engine.registry)
+    recorder = Recorder(Path("r.jsonl"), "test", CREATED, pytest.fail, kinds=kinds, read_by_plugins=read)
+    recorded = [each for each in cluster if each["kind"] in ("Node", "Pod", "Job", "JobSet", "PyTorchJob", "Budget")]
     for each in recorded:
         recorder.write(changed(redacted(stored(each))), 0)
     recorder.close()

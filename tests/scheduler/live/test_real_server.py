@@ -269,7 +269,7 @@ def test_dump_and_record_filter_annotations_and_all_live_commands_name_hami(plan
     recorded = command(plane, "record", "--keep", "a.io/profile", "--duration", "1s", "--out", str(trace))
     for result, file in ((dumped, dump), (recorded, trace)):
         assert (result.exit_code, "HAMi" in result.stderr) == (0, True)
-        assert [text in file.read_text() for text in ("hunter2", '"[1]"', '"red"')] == [False, True, True]
+        assert [text in file.read_text() for text in ("hunter2", '"[1]"', '"red"')] == [False, True, False]
     answer = CliRunner().invoke(main, ["why", "pod/private", "-f", str(dump)])
     assert "FailedMount: mount failed [dropped]" in answer.stdout
     plane.gangsched("schedule", "--dry-run").says("HAMi")
