@@ -3,8 +3,9 @@
 import json
 
 import pytest
+from attrs import evolve
 
-from gangsched import make_pod, replay_trace, to_manifest
+from gangsched import make_pod, make_queue, replay_trace, to_manifest
 from tests.plugins.queue_sort.elastic import by_job, gang, node, play, queue
 
 WITHOUT_SHARES = ["drf", "hdrf", "fairshare"]
@@ -124,6 +125,21 @@ def test_a_guarantee_that_waits_for_the_age_of_its_victim_has_that_reason_and_a_
     answer = engine.why("j")
     assert "minRuntime" in answer.preemption
     assert answer.forecast.starts_in_seconds == 1800
+
+
+def test_a_guarantee_that_no_victim_may_restore_names_the_protection():
+    queues = [evolve(each, reclaimable=False) for each in (queue("a"), queue("b"))]
+    engine, _ = play(TWO_GANGS, queues, gang("j", "c", 4, 4), policy="drf", plugins=["Reclaim"])
+    assert "queue a holds more than its guarantee of nvidia.com/gpu, but" in engine.why("j").preemption
+    assert "allow-reclaim" in remedies_that_start(engine, "j")
+
+
+def test_a_guarantee_of_another_resource_explains_nothing():
+    of_cpus = make_queue("c").guarantee(cpu=8).obj()
+    engine, _ = play(TWO_GANGS, [of_cpus], gang("j", "c", 4, 4, gpu=1, cpu=1), policy="proportion", plugins=["Reclaim"])
+    assert "no better off" in engine.why("j").preemption
+    without, _ = play(TWO_GANGS, [of_cpus], gang("j", "c", 4, 4, gpu=1, cpu=1), policy="proportion")
+    assert "guarantee" not in without.why("j").preemption
 
 
 # --- priorities -------------------------------------------------------------------------------------------------------
