@@ -79,6 +79,7 @@ def run_program(case, monkeypatch):
         *("1.3.0/later-waits", "1.3.0/plugins", "1.3.0/sweep-cache", "1.4.0/job-order", "1.4.0/sweep-cache"),
         *("1.5.0/sweep-cache", "1.6.0/sweep-cache", "1.7.0/sweep-cache", "1.8.0/sweep-cache", "1.9.0/sweep-cache"),
         *("1.10.0/sweep-cache", "1.11.0/sweep-cache", "1.12.0/sweep-cache", "1.13.0/sweep-cache"),
+        *("1.14.0/sweep-cache", "1.14.0/builder-link"),
     ]
 )
 @cases_with("python")
