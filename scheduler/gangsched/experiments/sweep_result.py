@@ -34,7 +34,7 @@ from gangsched.experiments.text.unserved import what_times_cover
 from gangsched.experiments.text.views import markdown_table, not_judged_markdown, not_judged_text
 from gangsched.experiments.text.wording import as_sentence
 from gangsched.replay.options import File
-from gangsched.replay.results.tables import Row
+from gangsched.replay.results.tables import Row, one_type_per_column
 from gangsched_framework.errors import on_one_line
 
 if TYPE_CHECKING:
@@ -106,7 +106,7 @@ class Sweep(ShownAsText):
         dict also has the metrics of one replay of the trace at the setting's load, without the random variation that
         ``seeds`` adds. The list is empty if no goals were given.
         """
-        return [each.row() for each in self._choice.judged] if self._choice.goals else []
+        return one_type_per_column(each.row() for each in self._choice.judged) if self._choice.goals else []
 
     @cached_property
     def cheapest(self) -> Row | None:
@@ -149,7 +149,8 @@ class Sweep(ShownAsText):
             for name, value in run.items():
                 if name not in _NOT_METRICS and value is not None:
                     samples.setdefault((*setting_of(run), name), []).append(value)
-        return [dict(zip(TABLE_COLUMNS, key, strict=False)) | mean_interval(each) for key, each in samples.items()]
+        rows = (dict(zip(TABLE_COLUMNS, key, strict=False)) | mean_interval(each) for key, each in samples.items())
+        return one_type_per_column(rows)
 
     @cached_property
     def effects(self) -> list[Row]:
@@ -177,7 +178,7 @@ class Sweep(ShownAsText):
                     effect = paired_effect(metric, before, self._values(setting, metric, [row for _, row in pairs]))
                 if effect is not None:
                     effects.append(labels | (without_verdict(effect) if setting in self._with_other_jobs else effect))
-        return effects
+        return one_type_per_column(effects)
 
     def _values(self, setting: Setting, metric: str, resamples: list[Row]) -> Values:
         own = self._candidates.get(setting)
