@@ -55,10 +55,10 @@ def install(monkeypatch: pytest.MonkeyPatch, where: Path, method: str, body: str
 
 
 def configuration(where: Path) -> str:
-    """A profile with ``Bad`` wherever it serves."""
+    """A profile with ``Bad`` wherever it serves. By name, the lone pod's cycle is the first."""
     profile = {"plugins": {"multiPoint": {"enabled": [{"name": "Bad"}]}}}
     document = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
-    (where / "c.yaml").write_text(yaml.safe_dump({**document, "profiles": [profile]}))
+    (where / "c.yaml").write_text(yaml.safe_dump({**document, "jobOrder": "name", "profiles": [profile]}))
     return str(where / "c.yaml")
 
 
