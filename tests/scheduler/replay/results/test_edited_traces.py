@@ -163,8 +163,10 @@ def test_a_replay_deletes_only_the_tables_that_a_replay_wrote(tmp_path, monkeypa
     tables_after()
     for file in files:
         file.write_text("mine")
-    assert tables_after(causes=True) == {"queues.csv": True, "costs.csv": True, "causes.csv": False}
-    assert tables_after() == {"queues.csv": True, "costs.csv": True}
+    assert tables_after(causes=True) == {"queues.csv": True, "costs.csv": True, "causes.csv": True}
+    assert (tmp_path / "run" / "causes-2.csv").exists()
+    assert tables_after() == {"queues.csv": True, "costs.csv": True, "causes.csv": True}
+    assert not (tmp_path / "run" / "causes-2.csv").exists()
 
 
 def test_a_job_of_the_last_instant_does_not_count_in_the_default_queue():

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from gangsched import GangschedError, replay_trace
+from gangsched import GangschedError, compare, replay_trace
 from gangsched.replay.results import folder
 from tests.scheduler.cli.command import gangsched
 
@@ -46,6 +46,70 @@ def test_a_new_run_replaces_the_old_one_and_keeps_other_files(out, tmp_path):
     assert contents(out) == contents(tmp_path / "fresh") | {"plots": False, "plots/pods.csv": b"mine"}
     assert sorted(os.listdir(tmp_path)) == ["fresh", "out"]
     assert os.listdir()
+
+
+WITH_ALL_TABLES = {"queues": [], "causes": True, "price": {"cpu": 1, "A": 2}}
+TABLES = ("queues", "causes", "costs")
+
+
+def run_with_all_tables(out):
+    rows = [{"submit": at, "duration": 100, "gpus": 8, "queue": queue} for at, queue in enumerate("aab")]
+    replay_trace(rows, "1x8gpu,model=A", policy="drf", out=out, quiet=True, **WITH_ALL_TABLES)
+
+
+def test_a_users_table_stays_and_the_runs_table_gets_a_number(out, tmp_path):
+    run(out)  # this run has none of the tables
+    mine = {f"{table}.csv": b"mine" for table in TABLES}
+    for name, content in mine.items():
+        (out / name).write_bytes(content)
+    run_with_all_tables(tmp_path / "fresh")
+    for _ in range(2):
+        run_with_all_tables(out)
+        assert mine.items() <= contents(out).items()
+        assert sorted(file.name for file in out.glob("*-*")) == sorted(f"{table}-2.csv" for table in TABLES)
+    for table in TABLES:
+        assert (out / f"{table}-2.csv").read_bytes() == (tmp_path / "fresh" / f"{table}.csv").read_bytes()
+    beside_mine, fresh = compare(runs=[out, tmp_path / "fresh"]).runs
+    assert beside_mine.metrics == fresh.metrics
+    run(out)
+    assert (mine.items() <= contents(out).items(), list(out.glob("*-*"))) == (True, [])
+
+
+def test_the_tables_that_an_old_run_does_not_list_are_replaced(out, tmp_path):
+    run_with_all_tables(out)
+    record = json.loads((out / "run.json").read_text())
+    for table in TABLES:
+        del record["tables"][table]
+    (out / "run.json").write_text(json.dumps(record))
+    run_with_all_tables(out)
+    run_with_all_tables(tmp_path / "fresh")
+    assert contents(out) == contents(tmp_path / "fresh")
+
+
+def test_a_users_own_log_of_decisions_makes_no_run_folder(tmp_path):
+    for name in ("decisions.jsonl", "config.json", "summary.json"):
+        (tmp_path / name).write_text("mine")
+    with pytest.raises(GangschedError, match=r"^--out: found a folder with other files"):
+        run(tmp_path)
+    assert set(contents(tmp_path).values()) == {b"mine"}
+
+
+@pytest.mark.parametrize("missing", [("run.json", "summary.json"), ("pods.csv", "groups.csv")])
+def test_a_run_that_lacks_some_files_is_replaced(out, tmp_path, missing):
+    for name in missing:
+        (out / name).unlink()
+    run(out, "newer", queues=[])
+    assert "newer" in (out / "groups.csv").read_text()
+
+
+def test_a_run_does_not_replace_its_own_trace(out):
+    before = contents(out)
+    with pytest.raises(GangschedError, match=r"^--out: the new run would replace its own trace .*groups\.csv; choose"):
+        replay_trace(out / "groups.csv", "1x8gpu", out=out, quiet=True)
+    assert contents(out) == before
+    trace = shutil.copyfile(out / "groups.csv", out / "jobs.csv")
+    replay_trace(trace, "1x8gpu", out=out, quiet=True)
+    assert trace.read_bytes() == before["groups.csv"]
 
 
 @pytest.mark.parametrize("written", [0, 2, 5])
