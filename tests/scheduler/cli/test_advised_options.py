@@ -62,15 +62,12 @@ def test_an_error_quotes_the_column_that_it_advises():
     assert gangsched_json(*command, *advised("--columns '.*?'", *command))["end_seconds"] == DAY + 3600
 
 
-@pytest.mark.parametrize(("days", "period"), [(3, "days"), (14, "days"), (15, "weeks")])
-def test_the_advised_resample_fits_the_trace_and_keeps_its_waits(days, period):
+@pytest.mark.parametrize("days", [3, 14, 15])
+def test_a_seed_keeps_the_waits_of_equal_days_and_needs_no_advice(days):
     write_days(days)
     command = ("replay", "jobs.csv", *NODES, "--policy", "fifo")
-    option = advised(r"--resample \w+", *command, "--seed", "1")
-    assert option[1] == period
-    assert (
-        gangsched_json(*command, "--seed", "1", *option)["queued_seconds"] == gangsched_json(*command)["queued_seconds"]
-    )
+    assert "--resample" not in said(*command, "--seed", "1")
+    assert gangsched_json(*command, "--seed", "1")["queued_seconds"] == gangsched_json(*command)["queued_seconds"]
 
 
 def test_one_day_gets_no_advice_that_needs_more():
@@ -103,18 +100,16 @@ def test_seeds_do_not_hide_who_pays_for_a_gain_in_a_short_trace():
 
 
 @pytest.mark.parametrize("verb", ["run", "why"])
-def test_a_command_without_retry_takes_the_advised_setting(verb):
+def test_a_command_without_the_option_retry_takes_a_backfill_plugin(verb):
     write("pod.json", json.dumps(pod("web", 1)))
-    command = (verb, "-f", "pod.json", *NODES, "--plugin", "EasyBackfill")
-    setting = re.search("set (.*?) in the configuration", said(*command))[1]
-    write("config.yaml", "apiVersion: kubescheduler.config.k8s.io/v1", "kind: KubeSchedulerConfiguration", setting)
-    assert gangsched(*command, "--config", "config.yaml").exit_code == 0
+    result = gangsched(verb, "-f", "pod.json", *NODES, "--plugin", "EasyBackfill")
+    assert (result.exit_code, result.stderr) == (0, "")
 
 
 def test_bench_advises_only_what_it_takes():
     command = (*BENCH, "--plugin", "Reclaim")
     assert gangsched_json(*command, "--plugin", *advised(r"\w+(?= or HDRF)", *command))[0]["pods"] == 4
-    assert "in place of bench, the pytest fixture" in said(*BENCH, "--plugin", "EasyBackfill")
+    assert "in place of bench use the pytest fixture" in said(*BENCH, "--plugin", "EasyBackfill")
 
 
 def test_the_advised_file_lists_a_lone_pod():
@@ -132,17 +127,16 @@ def test_the_advised_file_lists_a_lone_pod():
     assert (result.exit_code, "no job" in result.stderr) == (0, False)
 
 
-def test_sweep_advises_its_own_way_to_shuffle_the_nodes():
+def test_a_sweeps_seeds_shuffle_tied_nodes_under_a_slowdown():
     write("jobs.csv", "submit,duration,gpus", "0,60s,16")
-    command = (*SWEEP, "--nodes", "4x8gpu,rack=2", "--slowdown", "rack=2")
-    result = gangsched_json(*command, *advised(r"--seed\w* \d+ --resample \w+", *command))
-    assert max(run["completion_mean"] for run in result["runs"]) == pytest.approx(120, abs=1)
+    result = gangsched_json(*SWEEP, "--nodes", "4x8gpu,rack=2", "--slowdown", "rack=2", "--seeds", "8")
+    assert {round(run["completion_mean"] / 60) for run in result["runs"]} == {1, 2}  # in one rack, and in two
     assert not [text for text in result["warnings"] if "ties" in text]
 
 
 def test_a_sweeps_warning_is_early_and_names_its_runs_with_and_without_the_cache():
     write("jobs.csv", "submit,duration,gpus,queue", "0,1h,4,a", "0,1h,4,b")
-    options = {"queues": [make_queue("a").capability(gpu=4).obj()], "cache": "cache", "processes": 1}
+    options = {"queues": [make_queue("a").guarantee(gpu=4).obj()], "cache": "cache", "processes": 1}
     for _ in range(2):
         notes = []
         result = sweep("jobs.csv", "1x8gpu", policies=["drf", "proportion", "hdrf"], on_note=notes.append, **options)
@@ -170,4 +164,7 @@ def test_the_advised_spelling_puts_a_tables_jobs_under_their_queues_limit(names,
 @pytest.mark.parametrize("priorities", [(5, 0), (0, 5)])
 def test_the_warning_about_priorities_uses_the_tables_name(priorities):
     write("jobs.csv", "name,submit,duration,gpus,priority", *(f"bert-{each},0,1h,8,{each}" for each in priorities))
-    assert "job bert-5: its priority" in said("replay", "jobs.csv", *NODES, "--policy", "drf")
+    profile = {"plugins": {"queueSort": {"enabled": [{"name": "DRF"}], "disabled": [{"name": "*"}]}}}
+    config = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    write("config.json", json.dumps(config | {"profiles": [profile]}))
+    assert "job bert-5: its priority" in said("replay", "jobs.csv", *NODES, "--config", "config.json")

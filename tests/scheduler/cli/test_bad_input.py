@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import re
 import time
 from operator import attrgetter
 from pathlib import Path
@@ -60,6 +61,8 @@ REPLAYED = {
     ("cut gzip", "replay --lenient"): "the rest of the file cannot be read",
     ("JSON nested 300 deep", "replay --lenient"): "JSON nested too deeply",
 }
+ENCODING_WARNING = re.compile(r"\Awarning: .*: the line is not UTF-8, .*; save the file as UTF-8\n")
+"""A reader of tables gives it before it can know that the text is no table."""
 
 
 @pytest.mark.quick(without=["a line without end"], every=5)
@@ -75,9 +78,10 @@ def test_no_reader_lets_a_broken_text_through(case: Case, tmp_path: Path) -> Non
             assert (result.exit_code, warning in result.stderr) == (0, True), (reader, result.stderr)
             continue
         assert (result.exit_code, result.stdout) == (2, ""), reader
-        assert result.stderr.count("\n") == 1, (reader, result.stderr)
-        assert result.stderr.removesuffix("\n").isprintable(), reader
-        assert result.stderr.startswith(f"{path}"), (reader, result.stderr)
+        error = ENCODING_WARNING.sub("", result.stderr, count=1)
+        assert error.count("\n") == 1, (reader, result.stderr)
+        assert error.removesuffix("\n").isprintable(), reader
+        assert error.startswith(f"{path}"), (reader, result.stderr)
 
 
 # --- the same objects and configurations, wherever they may stand ---------------------------------------------------
