@@ -122,7 +122,7 @@ def divide(workload: Expansion, kind: WorkloadKind, find: Callable[[str], Raw | 
     by_step: dict[tuple[str, str], list[str]] = {}
     for pod in pods:
         by_step.setdefault((step_of(pod), pod.group_name), []).append(pod.key)
-        name = None if _works_alone(pod, workload, groups) else kind.crew_of(pod, find)
+        name = None if _works_alone(pod, workload, groups) else kind.name_of_peers(pod, find)
         if name is not None:
             by_name.setdefault((name, pod.group_name), []).append(pod)
     for (name, group_name), members in by_name.items():
