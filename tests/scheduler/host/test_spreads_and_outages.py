@@ -205,16 +205,13 @@ def test_backfill_does_not_plan_with_a_node_that_is_cordoned_in_a_dump():
     assert not _may_take(node_b(engine), PodSpec())
 
 
-def in_outage(folder, workload, rows, time="1h"):
-    """Zones a and b have one node each, and zone c has two."""
+ZONES = [node(name, labels={ZONE: name[0], "tier": str(name[0] == "c")}) for name in ("a1", "b1", "c1", "c2")]
+
+
+def in_outage(folder, workload, rows, time="1h", events=()):
     (folder / "outage.csv").write_text("\n".join(["node,cordon,down,up", *rows]))
-    nodes = [node(name, labels={ZONE: name[0], "tier": str(name[0] == "c")}) for name in ("a1", "b1", "c1", "c2")]
-    trace = [{"gangsched_trace": 1}, {"t": 0, "add": [*nodes, workload]}]
+    trace = [{"gangsched_trace": 1}, {"t": 0, "add": [*ZONES, workload]}, *events]
     return engine_at(trace, time, failures=str(folder / "outage.csv"), quiet=True)
-
-
-def of_spread(engine):
-    return [text for text in engine.warnings if "spread" in text]
 
 
 ZONE_C = ["c1,,10m,5h", "c2,,10m,5h"]
@@ -227,32 +224,51 @@ def test_maintenance_taints_a_node_until_its_end(tmp_path):
     assert (taints("1h"), taints("4h")) == ((CORDON,), ())
 
 
-def test_an_outage_of_a_whole_domain_warns_once_and_its_advice_gives_the_real_bindings(tmp_path):
-    (warning,) = of_spread(in_outage(tmp_path, service(6, ZONE), [*ZONE_C, "b1,,20m,5h"]))
-    assert warning.startswith(f"deployment/default/api: an outage takes the last node of {ZONE}=c")
-    assert warning.endswith("minDomains: 3")
-    advised = in_outage(tmp_path, service(6, ZONE, minDomains=3), ZONE_C)
-    assert (Counter(advised.bindings.values()), of_spread(advised)) == ({"a1": 2, "b1": 2}, [])
+def without_zone_c(workload, *, accelerators, failed=("c1", "c2")):
+    engine = Engine(accelerators=accelerators)
+    engine.apply(ZONES, workload)
+    engine.run()
+    for name in failed:
+        engine.api_server.fail_node(engine.core.node(name))
+    engine.run()
+    return engine
 
 
+def by_zone(engine):
+    return Counter(name[0] for name in engine.bindings.values())
+
+
+@pytest.mark.parametrize("accelerators", [True, False])
+def test_a_zone_that_is_down_keeps_its_replicas_waiting_until_the_repair(accelerators, tmp_path):
+    engine = without_zone_c(service(6, ZONE), accelerators=accelerators)
+    for each in (engine.fork(), reloaded(engine, tmp_path), engine):
+        each.apply(service(7, ZONE))  # the new replica is tried in each of them
+        each.run()
+        assert by_zone(each) == {"a": 2, "b": 2}
+        each.api_server.repair_node("c1")
+        each.run()
+        assert sorted(by_zone(each).values()) == [2, 2, 3]
+
+
+@pytest.mark.parametrize("accelerators", [True, False])
 @pytest.mark.parametrize(
-    ("workload", "rows"),
+    ("workload", "failed"),
     [
-        (service(6, ZONE), ZONE_C[:1]),
-        (service(6, ZONE, nodeTaintsPolicy="Honor"), ZONE_C),
-        (service(6, ZONE, whenUnsatisfiable="ScheduleAnyway"), ZONE_C),
-        (service(6, ZONE, {"tier": "False"}), ZONE_C),
+        (service(6, ZONE), ["c1"]),
+        (service(6, ZONE, nodeTaintsPolicy="Honor"), ["c1", "c2"]),
+        (service(6, ZONE, whenUnsatisfiable="ScheduleAnyway"), ["c1", "c2"]),
+        (service(6, ZONE, {"tier": "False"}), ["c1", "c2"]),
     ],
     ids=["a node is left", "honours taints", "soft", "never counted"],
 )
-def test_an_outage_that_the_replay_gets_right_gives_no_warning(workload, rows, tmp_path):
-    assert of_spread(in_outage(tmp_path, workload, rows)) == []
+def test_an_outage_holds_no_replica_up_if_no_counted_zone_is_lost(workload, failed, accelerators):
+    assert len(without_zone_c(workload, accelerators=accelerators, failed=failed).bindings) == 6
 
 
-def test_an_outage_checks_services_that_spread_alike_only_once():
-    engine = Engine()
-    services = [service(1, ZONE), service(1, ZONE), service(1, ZONE, minDomains=2), service(1, ZONE, {"tier": "x"})]
-    engine.apply(each | {"metadata": {"name": f"api-{at}"}} for at, each in enumerate(services))
-    jobs = engine.api_server.jobs
-    names = sorted(map(jobs.workload_name_of, jobs.samples_with_hard_spread()))
-    assert names == [f"deployment/default/api-{at}" for at in (0, 2, 3)]
+def test_a_replays_outage_keeps_the_zone_in_the_spread(tmp_path):
+    assert by_zone(in_outage(tmp_path, service(6, ZONE), ZONE_C)) == {"a": 2, "b": 2}
+
+
+def test_deleting_the_failed_nodes_takes_their_zone_out_of_the_spread(tmp_path):
+    deletions = [{"t": "20m", "delete": f"node/{name}"} for name in ("c1", "c2")]
+    assert by_zone(in_outage(tmp_path, service(6, ZONE), ZONE_C, "21m", events=deletions)) == {"a": 3, "b": 3}
