@@ -74,7 +74,8 @@ def test_pods_run_on_booted_nodes_and_node_hours_equal_a_recount(seed):
     (pool,), first = summary["pools"], sum(since == 0 for _, since, _ in stays)
     assert (first, len(stays) - first, len(recount.stays)) == (least, pool["added"], pool["removed"])
     assert pool["peak"] <= most
-    paid = sum(until - since + (boot if since else 0) for _, since, until in stays)
+    # The nodes that exist from the beginning count from the first job.
+    paid = sum(until - (since - boot if since else summary["start_seconds"]) for _, since, until in stays)
     assert summary["node_seconds"] == pool["node_seconds"] == pytest.approx(paid)
 
     runs = [(run["node"], run["bound"], run["finished"] or run["deleted"]) for run in replay.pods if run["node"]]
