@@ -27,11 +27,14 @@ def pods(name, count=8):
     return make_pods(count, name).requests(gpu=1, cpu=1).in_queue(name).obj()
 
 
-def test_only_true_lets_a_gang_exceed_its_share():
-    assert (
-        held(RIVALS, **BORROW) == held(RIVALS, config=sorted_by("Proportion", Proportion={"borrow": True})) == {"a": 6}
-    )
-    assert not held(RIVALS, policy="proportion", plugin_args="Proportion.borrow=false")
+BESIDE_AN_UNUSED_SHARE = [NODE, queue("a"), queue("b"), *gang("b", "b", 4, 5), *pods("a")]
+"""The gang of queue b lacks a pod. No loan applies, since queue a reaches its share exactly."""
+
+
+def test_only_true_lets_a_queue_take_an_unused_share():
+    in_a_file = sorted_by("Proportion", Proportion={"borrow": True})
+    assert held(BESIDE_AN_UNUSED_SHARE, **BORROW) == held(BESIDE_AN_UNUSED_SHARE, config=in_a_file) == {"a": 8}
+    assert held(BESIDE_AN_UNUSED_SHARE, policy="proportion", plugin_args="Proportion.borrow=false") == {"a": 4}
     assert not Engine(policy="proportion").config.profiles[0].args.get("Proportion")
 
 
@@ -81,13 +84,15 @@ def test_a_pool_grows_for_the_gangs(limit, expected):
 def test_the_live_scheduler_borrows():
     def bound(**arguments):
         queues = [{"apiVersion": live.VOLCANO, "kind": "Queue", "metadata": {"name": name}} for name in "ab"]
-        jobs = {name: live.job(name, 3, live.VOLCANO) for name in "ab"}
-        for name, (group, *_) in jobs.items():
-            group["spec"]["queue"] = name
+        jobs = []
+        for name, team, size in (("first", "a", 2), ("second", "a", 2), ("too-large", "b", 5)):
+            group, *members = live.job(name, size, live.VOLCANO)
+            group["spec"]["queue"] = team
+            jobs += [group, *members]
         config = Engine(config=sorted_by("Proportion", Proportion=arguments)).config
-        return len(SteppedHost(*live.nodes(1), *queues, *jobs["a"], *jobs["b"], config=config).settle())
+        return len(SteppedHost(*live.nodes(1), *queues, *jobs, config=config).settle())
 
-    assert (bound(), bound(borrow=True)) == (0, 3)
+    assert (bound(), bound(borrow=True)) == (2, 4)
 
 
 def start_of_gang(of_queue="b", priority=0, **options):
@@ -111,12 +116,13 @@ def test_only_reclaim_keeps_a_queue_of_higher_priority_from_taking_everything():
     assert start_of_gang(priority=1, plugins=["Reclaim"]) <= 31
 
 
-@pytest.mark.parametrize(("options", "evicted"), [({}, {"large": 6}), (BORROW, {})])
-def test_reclaim_uses_its_rule_for_borrowers(options, evicted):
-    """Queue a would keep 2 of the 7 GPUs that it deserves. Queue b has no GPU, but 8 of its 9 CPUs."""
+@pytest.mark.parametrize("options", [{}, BORROW], ids=["loans", "borrow"])
+@pytest.mark.parametrize(("cpus", "evicted"), [(8, {}), (1, {"large": 6})], ids=["better off", "worse off"])
+def test_reclaim_counts_all_resources_of_the_job_since_a_victim_could_return(options, cpus, evicted):
+    """Queue a would keep 2 of the 7 GPUs that it deserves. Queue b has no GPU, but 8 of its 16 CPUs, or 1 of 9."""
     kept = single("kept", "a", 2).label("volcano.sh/preemptable", "false").obj()
-    first = [NODE, queue("a"), queue("b"), kept, *gang("large", "a", 6, 6), *gang("own", "b", 1, 1, cpu=8)]
-    _, reports = reclaim(first, gang("new", "b", 1, 1, gpu=1, cpu=1), **options)
+    first = [NODE, queue("a"), queue("b"), kept, *gang("large", "a", 6, 6), *gang("own", "b", 1, 1, cpu=cpus)]
+    _, reports = reclaim(first, gang("new", "b", 1, 1, gpu=1, cpu=8), **options)
     assert victims(reports) == evicted
 
 
@@ -136,8 +142,8 @@ def test_a_value_that_is_no_boolean_is_an_error(value):
 
 
 def test_a_subclass_takes_the_argument():
-    assert not held(RIVALS, plugins=[Renamed])
-    assert held(RIVALS, plugins=[Renamed], plugin_args="Renamed.borrow=true") == {"a": 6}
+    assert held(BESIDE_AN_UNUSED_SHARE, plugins=[Renamed]) == {"a": 4}
+    assert held(BESIDE_AN_UNUSED_SHARE, plugins=[Renamed], plugin_args="Renamed.borrow=true") == {"a": 8}
 
 
 @pytest.mark.parametrize("passed", [None, {}, {"borrow": 0.5, "other": 1}])
@@ -146,9 +152,9 @@ def test_a_subclass_may_pass_on_any_arguments_and_is_not_told_to_borrow(passed):
         def __init__(self, args, handle):
             super().__init__(passed, handle)
 
-    engine, _ = play(RIVALS, plugins=[Own, "Reclaim"])
-    assert not engine.bindings
-    assert "Proportion.borrow" not in str(engine.why("a"))
+    engine, _ = play(BESIDE_AN_UNUSED_SHARE, plugins=[Own, "Reclaim"])
+    assert by_job(engine.bindings) == {"a": 4}
+    assert "Proportion.borrow" not in str(engine.why("a-7"))
 
 
 @pytest.mark.parametrize(("priority", "start"), [(1, 300), (0, 100)])

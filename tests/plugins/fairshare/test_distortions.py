@@ -64,7 +64,7 @@ def test_a_replay_names_the_job_that_claims_cpus_despite_a_capability_of_0(full_
         run = replay_trace(jobs, "1x8gpu", policy="proportion", queues=queues, full_engine=full_engine)
         return run.whole_jobs[-1]["placed"], "capability of 0" in str(run.summary.get("warnings"))
 
-    others = [("b", 40), ("b", 40)]
+    others = [("b", 30)] * 3  # a loan lets only the second pass half of the node's 96 CPUs
     assert outcome(("a", 60), *others) == (100, True)
     assert outcome(("a", 0), *others) == outcome(*others) == (0, False)
 

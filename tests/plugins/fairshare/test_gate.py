@@ -15,6 +15,7 @@ from tests.plugins.queue_sort.elastic import GPU, sorted_by
 
 RESOURCES = ("cpu", GPU)
 QUOTA, OF_TEAM, OF_LAB = 3, 5, 7
+TOTAL = 8
 MOST_PODS = 7
 TOLERANCE = 0.1 / 1000
 LIMITING_SORTS = [("Proportion", False), ("Capacity", False), ("Capacity", True)]
@@ -49,7 +50,7 @@ class Lab:
         self.sort, self.is_hierarchy, self.has_reclaim = sort, is_hierarchy, has_reclaim
         config = config_of(sort, is_hierarchy)
         self.engine = Engine(config=config, plugins=["Reclaim"] * has_reclaim, on_warning=lambda _: None)
-        self.engine.apply(make_node("n").capacity(**both(8), pods=3).obj())
+        self.engine.apply(make_node("n").capacity(**both(TOTAL), pods=3).obj())
         self.engine.apply(make_queue("lab").deserved(**both(OF_LAB)).capability(**both(OF_LAB)).obj())
         self.pods, self.closed = {}, set()
         self.set_state("a", "Open")
@@ -88,8 +89,22 @@ class Lab:
     def limits(self):
         """The limits, by the teams that count towards them."""
         if self.sort == "Proportion":
-            return {each.name: each.deserved for each in self.engine.shares().queues if each.name in ("a", "b")}
+            return {"a": self.share_with_loan("a", other="b"), "b": self.share_with_loan("b", other="a")}
         return {"a": both(OF_TEAM), "b": both(OF_TEAM)} | ({"ab": both(OF_LAB)} if self.is_hierarchy else {})
+
+    def share_with_loan(self, team, other):
+        """While the other team's unused share is free, a team below its own may take what is free."""
+        deserved = {each.name: each.deserved for each in self.engine.shares().queues}
+        limits = dict(deserved[team])
+        for name in RESOURCES:
+            free = TOTAL - requested(self.running("ab"), name)
+            unused_by_other = deserved[other].get(name, 0) - requested(self.running(other), name)
+            if unused_by_other >= max(0, free) + TOLERANCE:
+                return deserved[team]
+            share, held = deserved[team].get(name, 0), requested(self.running(team), name)
+            if share >= held + TOLERANCE:
+                limits[name] = max(share, min(OF_TEAM, held + free))
+        return limits
 
 
 @pytest.mark.quick(every=1)

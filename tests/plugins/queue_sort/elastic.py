@@ -41,7 +41,7 @@ def replicas(name, tenant, count, size=2):
 
 
 def sorted_by(*plugins, without_pre_filter=None, **arguments):
-    """A configuration with this queue sort. It keeps DefaultPreemption and retries on backoff."""
+    """A configuration with this queue sort. It keeps DefaultPreemption."""
     points = {"queueSort": {"enabled": [{"name": name} for name in plugins]}}
     if without_pre_filter:
         points["preFilter"] = {"disabled": [{"name": without_pre_filter}]}

@@ -11,7 +11,7 @@ QUEUE_SORTS = ["QueueDRF", "DecayedUsage", "Proportion", "HDRF"]
 
 
 def engine_with(sort, *objects):
-    engine = Engine(config=sorted_by(sort), on_warning=lambda _: None)
+    engine = Engine(config=sorted_by(sort), retry="backoff", on_warning=lambda _: None)
     engine.apply(*objects)
     return engine
 
