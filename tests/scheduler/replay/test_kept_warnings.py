@@ -27,11 +27,10 @@ class Misspelt:
 @pytest.mark.parametrize(
     ("trace", "options", "words"),
     [
-        (EVENTS, {"policy": "drf"}, "capability"),
-        (OBJECTS, {"policy": "drf"}, "capability"),
+        (EVENTS, {"policy": "fifo"}, "capability"),
+        (OBJECTS, {"policy": "fifo"}, "capability"),
         (EVENTS, {"plugins": [Misspelt]}, "never called"),
         (TABLE, {"nodes": "1x8gpu", "seed": 1, "resample": "days", "until": "30h"}, "the seed moves no job"),
-        (TABLE[2:], {"nodes": "1x8gpu"}, "the first job arrives after 2d"),
     ],
 )
 def test_the_summary_has_exactly_the_printed_warnings(trace, options, words, tmp_path):

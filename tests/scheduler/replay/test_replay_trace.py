@@ -134,7 +134,7 @@ def test_operator_gangs(tmp_path, gangs, placed):
     assert json.loads(result.stdout)["pods"]["placed"] == placed
 
 
-@pytest.mark.parametrize(("policy", "enforced"), [("fifo", 0), ("drf", 0), ("proportion", 1), ("volcano", 1)])
+@pytest.mark.parametrize(("policy", "enforced"), [("fifo", 0), ("drf", 1), ("proportion", 1), ("volcano", 1)])
 def test_a_capability_is_enforced_or_draws_a_warning(capsys, policy, enforced):
     queue = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue", "metadata": {"name": "a"}}
     run = replay_trace(ROWS, "2x8gpu", policy=policy, queues=[queue | {"spec": {"capability": {"nvidia.com/gpu": 4}}}])
