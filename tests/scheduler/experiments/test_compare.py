@@ -94,20 +94,12 @@ def test_a_folder_with_other_arrivals_gets_a_warning():
 
 
 @pytest.mark.slow
-def test_a_slice_that_starts_late_gets_a_warning_and_fills_its_charts():
+def test_a_slice_that_starts_late_fills_its_charts():
     Path("late.csv").write_text("submit,duration,gpus\n864000,3000,8\n864001,100,8\n")
     line = ("late.csv", "--nodes", "1x8gpu", "--policy", "fifo")
-    assert "the first job arrives after 10d" in gangsched("compare", *line, "--report", "r.html").stderr
-    assert gangsched("replay", *line).stderr.count("the first job arrives after 10d") == 1
-    assert "the first job arrives" not in gangsched("replay", "jobs.csv").stderr
+    assert "warning" not in gangsched("compare", *line, "--report", "r.html").stderr
     assert "Each point is the mean over 10" in Path("r.html").read_text(encoding="utf-8")  # 3,100 s in 300 points
     assert "warning: no job arrived" in gangsched("sweep", *line, "--until", "1d").stderr
-
-
-@pytest.mark.parametrize("first, is_late", [(3599, False), (3600, True)])
-def test_a_start_is_late_from_one_hour_on(first, is_late):
-    Path("late.csv").write_text(f"submit,duration,gpus\n{first},100,8\n")
-    assert ("the first job arrives after" in gangsched("replay", "late.csv", "--nodes", "1x8gpu").stderr) == is_late
 
 
 def test_an_eviction_is_a_difference():

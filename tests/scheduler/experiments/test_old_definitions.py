@@ -26,8 +26,8 @@ def named(warnings):
     ("folder", "figures"),
     [
         ("0.1.0/stored-run-folders/stored/easy", "the fairness of shares"),
-        ("0.2.0/presets-and-tables/stored/easy", "the utilisation"),  # its first job arrives after 200 s
-        ("0.2.0/presets-and-tables/stored/srtf", "the time queued and the utilisation"),
+        ("0.2.0/presets-and-tables/stored/easy", None),
+        ("0.2.0/presets-and-tables/stored/srtf", "the time queued"),
         ("0.3.0/studies/stored/flat", None),
         ("0.3.0/studies/stored/outages", "the lost GPU time and the time queued"),
         ("0.4.0/decisions/stored/causes", None),

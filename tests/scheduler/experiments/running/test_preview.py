@@ -74,19 +74,11 @@ def test_the_seeds_of_a_native_trace_move_no_job():
     "asked, has_outages, want",
     [
         ("jobs", False, ("jobs",)),
-        (
-            "jobs",
-            True,
-            (
-                "none",
-                "the seeds vary only the outages and leave the jobs unchanged, because --resample jobs cannot be "
-                "combined with --mtbf if the trace is a list of objects from kubectl",
-            ),
-        ),
+        ("jobs", True, ("jobs",)),
         (None, True, ("none", f"the trace has fewer than two whole days to reorder, {OUTAGES}")),
     ],
 )
-def test_the_jobs_of_a_list_are_drawn_only_without_outages(asked, has_outages, want):
+def test_the_jobs_of_a_list_are_drawn_only_on_request(asked, has_outages, want):
     assert resampled(list_of_pods(), asked, has_outages=has_outages) == want
 
 

@@ -156,11 +156,9 @@ def test_the_unchanged_trace_is_replayed_only_for_a_goal_or_an_effect(swept, arg
 
 def test_a_repeated_sweep_counts_its_cached_runs_and_repeats_their_warnings(swept):
     late = [job | {"submit": 7200} for job in TWO]
-    warning = (
-        "the first job arrives after 2h, and utilisation counts that idle time; shift the submit times to start at 0"
-    )
+    warning = "no job arrived before the replay ended; --until counts from time 0 of the trace"
     for nodes, cached, ended in (("1x8gpu", 0, 1), ("1..2x8gpu", 1, 1), ("1..2x8gpu", 2, 0)):
-        result, notes = swept(late, nodes, cache="cache")
+        result, notes = swept(late, nodes, until="1h", cache="cache")
         assert notes[0] == f"runs: {cached + ended}, of which {cached} are already in cache"
         run = " (first under 1x8gpu)" if cached else ""
         assert (len(starting(notes, "[")), starting(notes, "warning")) == (ended, [f"warning: {warning}{run}"])

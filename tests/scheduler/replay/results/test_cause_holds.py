@@ -542,9 +542,9 @@ def test_the_causes_over_time_are_whole_seconds_from_the_first_wait_to_the_last(
     run = replayed(node("n", **{kueue.GPU: "4"}), *first, *second)
     assert str([tuple(row.values()) for row in run.causes]) == str(
         [
-            (10, 11, "other", 0.5, 1),
-            (11, 12, "other", 1, 2),
-            (13, 14, "capacity", 1, 4),
+            (10, 11, "other", 0.5, 1.0),
+            (11, 12, "other", 1.0, 2.0),
+            (13, 14, "capacity", 1.0, 4.0),
             (14, 15, "capacity", 0.333, 1.333),
         ]
     )

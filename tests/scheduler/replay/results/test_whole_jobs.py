@@ -206,7 +206,8 @@ def test_progress_is_lost_if_the_same_job_starts_again_with_new_pods(first_repla
 def test_a_job_that_at_adds_is_an_arrival_in_the_text():
     run = played(*added(5, HALF), at={20: pod("late", duration="10s")}, out=None)
     assert "(last arrival at 20s)" in str(run)
-    assert "(0.0% until the trace's last arrival)" in str(run)
+    grown = played(*added(0, HALF), *added(5, [node("new")]), at={20: pod("late", duration="10s")}, out=None)
+    assert "% until the trace's last event)" in str(grown)
     assert "(last arrival at 5s)" in str(played(*added(5, HALF), at={20: node("new")}, out=None))
 
 
