@@ -3,9 +3,21 @@
 import pytest
 
 from gangsched.documents.patch import apply_merge_patch
-from tests.rollout_manifests import by_name, counts, deployment, dumped_deployment, nodes, service, stateful_set
-from tests.scheduler.host.running import at, ran, then, uids
-from tests.scheduler.why.manifests import conf
+from gangsched.manifests.workloads.leader_worker_set import SIZE
+from tests.dump_manifests import dumped
+from tests.rollout_manifests import (
+    by_name,
+    counts,
+    deployment,
+    dumped_deployment,
+    dumped_pod,
+    leader_worker_set,
+    nodes,
+    service,
+    stateful_set,
+)
+from tests.scheduler.host.running import at, kept, ran, then, uids
+from tests.scheduler.why.manifests import conf, obj
 
 # --- more replicas and a new template at once -------------------------------------------------------------------------
 
@@ -102,3 +114,25 @@ def test_writing_out_a_default_starts_no_rollout(kind, image, fields, rolls_out)
     engine = ran(*nodes(4), written(kind, image))
     before = uids(engine)
     assert (uids(then(engine, written(kind, image, **fields))) != before) == rolls_out
+
+
+# --- a dumped LeaderWorkerSet's size ----------------------------------------------------------------------------------
+
+
+def dumped_group_of_two():
+    manifest = leader_worker_set("v1", 1, gpus=1)
+    objects = [owner := dumped(manifest)]
+    for index, name in enumerate(["web-0", "web-0-1"]):
+        marks = {"name": "web", "group-index": "0", "worker-index": str(index), "template-revision-hash": "abc"}
+        labels = {f"leaderworkerset.sigs.k8s.io/{key}": value for key, value in marks.items()}
+        parent = dumped(obj("apps/v1", "StatefulSet", name.rpartition("-")[0]), owner=owner)
+        objects.append(dumped_pod(name, manifest, parent, labels, "n0", annotations={SIZE: "2"}))
+    return objects
+
+
+@pytest.mark.parametrize(("size", "pods_kept"), [(2, 2), (4, 0)])
+def test_a_new_size_replaces_a_dumped_group(size, pods_kept):
+    engine = ran(*nodes(1), *dumped_group_of_two())
+    before = uids(engine)
+    then(engine, leader_worker_set("v1", 1, gpus=1, size=size))
+    assert (counts(engine), len(kept(engine, before))) == ({"v1": size}, pods_kept)
