@@ -185,7 +185,7 @@ def test_the_work_is_linear_in_the_budgets_although_they_share_a_label(is_one_ca
         engine = ran(*(node(f"n{number}") for number in range(20)))
 
         def install():
-            for objects in [sum(releases, [])] if is_one_call else releases:
+            for objects in [releases] if is_one_call else releases:
                 then(engine, *objects)
 
         work = calls_of(install)

@@ -31,7 +31,7 @@ def test_nothing_of_a_deleted_namespace_stays(target):
     engine.run()
     world = engine.core.world
     assert (engine.bindings, list(engine.cluster.jobs)) == ({"default/other": "a"}, ["pod/default/other"])
-    assert not (world.resource_quotas or world.disruption_budgets or list(world.forest.groups()))
+    assert [*world.resource_quotas, *world.disruption_budgets, *world.forest.groups()] == []
     engine.delete("pod/other")
     assert len(then(engine, TEAM, *contents("team")).bindings) == 4
 
