@@ -89,11 +89,19 @@ def gang_that_fits_only_on_nodes_without_a_rack():
 RIVAL = make_pod("rival").requests(gpu=99).annotation(QUEUE, "b").obj()
 RIVAL_IN_OWN_QUEUE = make_pod("rival").requests(gpu=99).annotation(QUEUE, "a").obj()
 """Applying this lets queue a deserve the whole cluster."""
+NO_LOANS = (
+    make_node("cpus").capacity(cpu=2, pods=110).obj(),
+    make_pod("hog").requests(cpu=2).annotation(QUEUE, "b").node("cpus").obj(),
+    make_pod("starved").requests(cpu=1).annotation(QUEUE, "c").obj(),
+    Queue("c"),
+)
+"""Queue b holds the CPU that c deserves, so no other queue gets a loan."""
 
 
 def tree_beyond_its_share():
     """Queue a deserves 8 of 16 GPUs. The smallest pods are within that, but each child needs 9."""
     engine = cluster(8, 8, policy="proportion")
+    engine.apply(NO_LOANS)
     engine.apply(RIVAL, make_composite_pod_group("job").annotation(QUEUE, "a").min_group_count(1).obj())
     for child in "xy":
         engine.apply(make_pod_group(child).parent("job").min_count(2).obj(), pods(child, 1, 1), pods(child, 1, 8))
@@ -151,10 +159,20 @@ def test_a_job_that_was_skipped_at_its_limit_starts_when_a_rival_leaves_its_queu
     assert engine.bindings
 
 
+def test_a_job_that_was_skipped_at_its_limit_starts_when_it_gets_a_loan():
+    engine = tree_beyond_its_share()
+    assert cycles_at_a_release(engine) == []
+
+    engine.delete("pod/starved")
+    engine.run_ready()
+
+    assert sorted(engine.bindings) == ["default/x-of-1-0", "default/x-of-8-0"]
+
+
 def test_reading_the_queue_does_not_cost_a_job_its_turn():
     engine = tree_beyond_its_share()
     engine.run_ready()
-    engine.apply(Queue("c"))  # a release
+    engine.apply(Queue("d"))  # a release
     assert "job" in [entity.key.name for entity in engine.queue_state().parked]
 
     engine.apply(RIVAL_IN_OWN_QUEUE)
@@ -170,6 +188,7 @@ def messages(engine):
 
 def test_a_job_is_tried_when_the_other_obstacle_takes_over_so_that_its_reason_stays_true():
     engine = cluster(6, 0, 6, 0, 4, 0, policy="proportion")
+    engine.apply(NO_LOANS)
     engine.apply(make_composite_pod_group("job").annotation(QUEUE, "a").min_group_count(1).obj())
     for child in "xy":
         group = make_pod_group(child).parent("job").topology("rack").min_count(2).obj()
