@@ -48,7 +48,8 @@ def test_a_job_costs_the_same_beside_more_queues_at_their_limits(options):
         engine.apply(make_queue(f"u{at}").capability(gpu=4).obj() for at in range(users))
         engine.apply(pod(f"large-{at}", f"u{at}", gpu=8) for at in range(users))
         engine.apply(pod(f"small-{at:02}", "production", gpu=1) for at in range(40))
-        engine.run()
+        for _ in range(100):  # an engine searches all pods for warnings less often once it has had many calls
+            engine.run()
         count = calls_for_ends(engine, [f"small-{at:02}" for at in range(8)])
         assert "default/small-23" in engine.bindings
         return count
