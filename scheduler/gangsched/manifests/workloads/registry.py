@@ -36,6 +36,8 @@ class WorkloadKinds:
         """The kinds that are expanded to pods, by ``(apiVersion, kind)``."""
         self.selector_owners = {each.kind: each.api for each in self if each.has_selector}
         """The ``apiVersion`` of each kind whose selector the scheduler reads."""
+        self.with_peers = {each.name for each in self if each.has_peers}
+        """The names of the kinds whose pods work only together."""
         self.of_users = [each for each in self if each.is_users]
         self.regrouping = {each.child_kind: each for each in self if each.regroups_dump}
         """The kinds that give their dumped pods groups, by the kind of those pods' owner."""
