@@ -1,0 +1,43 @@
+"""The PreFilter of QueueDRF and HDRF checks only the capability, so the queue alone keeps their other limits."""
+
+import pytest
+
+from gangsched import Engine, make_node, make_pod, make_queue
+from gangsched_plugins.queue_sort.queue_drf import QueueDRF
+
+NODE = make_node("n").capacity(gpu=8, pods=110).obj()
+
+
+class OneJobEach(QueueDRF):
+    name = "OneJobEach"
+
+    def refuses(self, tenant, request):
+        return "the queue has a job" if tenant.running else ""
+
+
+def pod(name, queue):
+    return make_pod(name).requests(gpu=1).in_queue(queue)
+
+
+def without_pre_filter(sort):
+    points = {"queueSort": {"enabled": [{"name": sort}]}, "preFilter": {"disabled": [{"name": sort}]}}
+    kind = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    return kind | {"profiles": [{"plugins": points}]}
+
+
+def test_a_subclass_keeps_its_limit_without_the_inherited_pre_filter():
+    engine = Engine(without_pre_filter("OneJobEach"), plugins=[OneJobEach])
+    engine.apply(NODE, make_queue("a").obj(), pod("first", "a").obj(), pod("second", "a").obj())
+    engine.run()
+    assert list(engine.bindings) == ["default/first"]
+
+
+@pytest.mark.parametrize(
+    "options", [{"config": without_pre_filter("HDRF")}, {"policy": "hdrf", "plugins": ["DefaultPreemption"]}]
+)
+def test_hdrf_serves_no_queue_with_a_conflicting_path(options):
+    engine = Engine(**options)
+    engine.apply(NODE, (make_queue(name).hierarchy("root/lab", "1/1").obj() for name in "ab"))
+    engine.apply(pod("runs", "b").node("n").obj(), pod("urgent", "b").priority(9).obj(), pod("other", "a").obj())
+    engine.run()
+    assert list(engine.bindings) == ["default/other"]
