@@ -127,6 +127,18 @@ def test_churn_preempts():
     assert namespaces(engine.evicted) == {"namespace-1": 3}
 
 
+def test_a_node_that_churn_deletes_keeps_its_pods_as_upstream_has_no_controllers():
+    Path("node").write_text(
+        "apiVersion: v1\nkind: Node\nmetadata: {name: a}\nstatus: {allocatable: {cpu: 4, memory: 4Gi, pods: 9}}"
+    )
+    churn = "churn, mode: recreate, number: 1, intervalMilliseconds: 60000, templatePaths: [node]"
+    outcome, engine = run(
+        churn, "sleep, duration: 61s", "createPods, count: 1", "sleep, duration: 110s", NODE, measure(1)
+    )
+    assert (engine.core.node("a"), engine.evicted) == (None, {})
+    assert "a" in outcome.bindings.values()
+
+
 def test_endless_churn_does_not_hide_a_pod_that_never_fits():
     churn = "churn, mode: recreate, number: 1, intervalMilliseconds: 60000, templatePaths: [named]"
     with pytest.raises(GangschedError, match="1 of 1 pods cannot be scheduled"):
