@@ -50,8 +50,9 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
     multiple=True,
     callback=_checks,
     metavar=",".join(CHECKS),
-    help="Exit with 1 if the change evicts a job, ends one permanently, or leaves one unable ever to start. Each "
-    "check also fails if the change makes a queue invalid.",
+    help="Exit with 1 if the change evicts a job, ends one permanently, or leaves one unable ever to start. "
+    "stranded also fails for a stuck rollout, or a drain that a budget blocks. Each check also fails if the "
+    "change makes a queue invalid.",
 )
 @click.option(
     "-n",
@@ -76,7 +77,7 @@ def whatif(
 
     Schedules the manifests twice, with and without the changes. Changes may be repeated and combined.
 
-    Exit code 0 even if jobs wait; 1 if --fail-on finds a job or a broken queue; 2 for bad input or an unknown name.
+    Exit code 0 even if jobs wait; 1 if a check of --fail-on fails; 2 for bad input or an unknown name.
 
     \b
     Example:
