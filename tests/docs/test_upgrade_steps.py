@@ -1,6 +1,9 @@
 """The changelog's steps for an upgrade have the effect that they promise."""
 
+from pathlib import Path
+
 import pytest
+import yaml
 from attrs import evolve
 
 from gangsched import Engine, InputError, make_node, make_pod, make_pod_group, replay_trace
@@ -131,3 +134,20 @@ def test_deleting_and_adding_a_volcano_job_asks_about_its_next_run(delete, runs_
     engine = then(ran(*nodes(1), *classes, job("old", "high")), job("rival", "middle"))
     started = engine.whatif(add=[job("old", "low")], delete=delete).document()["starts"]
     assert ["rival" in each["job"] for each in started] == ([] if runs_on else [True])
+
+
+def test_the_configuration_for_drf_without_priorities_serves_a_queue_by_arrival():
+    changelog = (Path(__file__).parents[2] / "CHANGELOG.md").read_text(encoding="utf-8")
+    section = changelog.partition("### DRF without priorities")[2]
+    config = yaml.safe_load(section.split("```")[1].removeprefix("yaml"))
+    priorities = {"running": 0, "ordinary": 0, "urgent": 9}
+    jobs = [
+        {"name": name, "submit": submit, "duration": 100, "gpus": 8, "queue": "team", "priority": priority}
+        for submit, (name, priority) in enumerate(priorities.items())
+    ]
+
+    def starts(**options):
+        return [pod["bound"] for pod in replay_trace(jobs, "1x8gpu", quiet=True, **options).pods]
+
+    assert starts(policy="drf") == [0, 200, 100]
+    assert starts(config=config) == [0, 100, 200]
