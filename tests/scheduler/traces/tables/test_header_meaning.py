@@ -40,6 +40,12 @@ def test_a_unix_time_keeps_its_own_unit(name):
     assert [job["created"] for job in jobs_of(rows, f"submit={name}")] == [0, 60]
 
 
+@pytest.mark.parametrize("name", ["day", "submit_day"])
+def test_a_column_of_days_may_hold_dates_without_separators(name):
+    rows = [{name: day, "duration": 1, "gpus": 1} for day in (20240131, 20240201)]
+    assert [job["created"] for job in jobs_of(rows, f"submit={name}")] == [0, 86_400]
+
+
 def wait_of_urgent_job(more, columns=None):
     low = {"submit": 0, "duration": 1800, "gpus": 8, "priority": 1000}
     rows = [low | more, low | {"submit": 1, "priority": 2000} | more]
