@@ -32,8 +32,8 @@ _BEGINS_EVENT = re.compile(rf'\{{\s*"({"|".join(EVENT_FIELDS)})"\s*:')
 _STRING = re.compile(r'"(?:[^"\\]|\\.)*+"?')
 
 
-def first_keys(text: TraceText) -> list[str]:
-    """Return the keys at the start of a JSON or YAML text, at any depth. This consumes no line.
+def first_keys(text: TraceText, lines: int = _LINES_SEARCHED) -> list[str]:
+    """Return the keys in the first ``lines`` of a JSON or YAML text, at any depth. This consumes no line.
 
     If the first line is a whole JSON object, no other is read, because a pipe may not have sent one yet.
     """
@@ -41,7 +41,7 @@ def first_keys(text: TraceText) -> list[str]:
     if not _BEGINS_DOCUMENT.match(beginning):
         return []
     is_whole = beginning.startswith(("{", "[")) and beginning.endswith(("}", "]"))
-    head = beginning[: 2**16] if is_whole else text.head(_LINES_SEARCHED)
+    head = beginning[: 2**16] if is_whole else text.head(lines)
     return _KEY.findall(_COMMENT.sub("", head))
 
 
