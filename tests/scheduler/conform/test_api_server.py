@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 from attrs import Factory, define, frozen
 
-from gangsched.conform.api_server import SECOND, ApiServer, Event, Identity, NotFound, rfc3339
+from gangsched.conform.api_server import ApiServer, Event, Identity, NotFound, rfc3339
 from gangsched.conform.errors import ConformError
+from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import Condition
 
 HIGH = {"priorityClassName": "high"}
