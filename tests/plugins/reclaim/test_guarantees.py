@@ -26,6 +26,11 @@ def test_a_job_within_its_guarantee_breaks_one_queues_only_gang(policy, retry):
     assert by_job(engine.bindings)["new"] == 4
 
 
+@EACH_POLICY
+def test_a_guarantee_of_gpus_also_serves_a_job_that_requests_cpus(policy):
+    assert list(lost([OWED], gang("new", "c", 4, 4, gpu=1, cpu=1), policy=policy).values()) == [8]
+
+
 def test_under_capacity_too():
     queues = [queue("a", deserved=4), queue("b", deserved=4), queue("c", deserved=8, guarantee=8)]
     engine, reports = reclaim(TWO_GANGS, queues, gang("new", "c", 4, 4), config=sorted_by("Capacity"))
@@ -69,7 +74,8 @@ def test_a_victim_that_the_shares_allow_goes_before_a_smaller_one_that_only_the_
 @pytest.mark.parametrize(("arguments", "start"), [({}, 60), ({"Reclaim.minRuntime": "30m"}, 1800)], ids=str)
 @EACH_POLICY
 def test_in_a_replay_the_job_starts_as_soon_as_a_victim_is_old_enough(policy, arguments, start):
+    """Under drf, the job would leave no queue above its share, so only the guarantee can set the timer."""
     running = [job("one", "a", 8, duration=36000), job("two", "b", 8, duration=36000)]
-    jobs = [*running, job("new", "c", 4, submit=60)]
+    jobs = [*running, job("new", "c", 8, submit=60, pods=1)]
     options = {"policy": policy, "plugins": ["Reclaim"], "plugin_args": arguments}
-    assert starts(jobs, "2x8gpu", [queue("a"), queue("b"), OWED], **options)["new"] == start
+    assert starts(jobs, "2x8gpu", [queue("a"), queue("b"), queue("c", guarantee=8)], **options)["new"] == start
