@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched import Engine, make_pod
 from tests.pool_manifests import member, pool
 from tests.scheduler.why.manifests import GPU, dumped, loaded, node, obj, pod
 from tests.scheduler.why.readings import at, gang, only_answer
@@ -94,3 +95,11 @@ def test_a_pool_outranks_the_evidence_that_no_node_comes(own, state):
 def test_nodes_on_their_way_outrank_a_pool():
     answer = only_answer(*FULL_POOL, waiting(), scale_up("p"))
     assert (answer.cause, answer.autoscaler.state) == ("provisioning", "coming")
+
+
+def test_beside_a_pool_a_pod_whose_group_is_missing_is_told_so():
+    engine = Engine()
+    engine.apply(pool(max=2), make_pod("p").requests(gpu=4).in_group("g").obj())
+    answer = engine.why("p")
+    assert answer.cause == "invalid"
+    assert "podgroup/default/g is not there" in str(answer)
