@@ -29,7 +29,17 @@ def have_same_jobs(one: Run, other: Run) -> bool:
 
 
 def _described(run: Run) -> Counter[tuple[object, ...]]:
-    return Counter((job["created"], *map(job.get, _OF_A_JOB)) for job in run.whole_rows)
+    """Count the jobs by arrival and size. A pod that follows the end of another of its workload has no own arrival.
+
+    Other later rows keep their time, because two files may well differ in when they update a workload.
+    """
+    column = _workload_column(run.whole_rows)
+    ends = {(job[column], job["finished"]) for job in run.whole_rows if job.get(column)}
+
+    def arrival(job: Row) -> object:
+        return None if (job.get(column), job["created"]) in ends else job["created"]
+
+    return Counter((arrival(job), *map(job.get, _OF_A_JOB)) for job in run.whole_rows)
 
 
 def _replay_one_history(*runs: Run) -> bool:
