@@ -123,6 +123,12 @@ def _engines(
     config = with_same_options(first, other_config) if other_config else None
     if config is not None:
         read_also_for(config, first)
+    of_input: list[str] = []
     with first.api_server.admitting_later():
-        objects = options.load(first, more_pods=more_pods, on_warnings=warnings.add)
-        return first, first.fork() if config is None else first.restarted(config), FinishedPods(objects)
+        objects = options.load(first, more_pods=more_pods, on_warnings=lambda _, texts: of_input.extend(texts))
+        second = first.fork() if config is None else first.restarted(config)
+        of_reader = set(first.decoder.warnings)
+    # The budgets' controller has acted only now, and has withdrawn the warning about each status that it can tell.
+    withdrawn = of_reader.difference(first.decoder.warnings)
+    warnings.add(first, [text for text in of_input if text not in withdrawn])
+    return first, second, FinishedPods(objects)
