@@ -3,13 +3,18 @@
 import random
 
 import pytest
+import yaml
+from click.testing import CliRunner
 
 from gangsched import Engine, engine_at, replay_trace
+from gangsched.cli.main import main
+from gangsched_framework.durations import SECOND
 from gangsched_framework.objects import PodDisruptionBudget
 from tests.call_counts import calls_of
 from tests.dump_manifests import condition, dumped
-from tests.scheduler.host.running import HIGH, app, evict, ran, then
-from tests.scheduler.why.manifests import job, node, obj, pod, priority_class, template
+from tests.pool_manifests import member, pool
+from tests.scheduler.host.running import HIGH, app, at, evict, ran, then
+from tests.scheduler.why.manifests import job, loaded, node, obj, pod, priority_class, template
 
 
 def budget(name="web", labels=None, **spec):
@@ -65,6 +70,54 @@ def test_its_room_decides_the_victim_in_a_run_and_in_whatif(minimum, victim):
     assert [each["job"] for each in engine.whatif(add=urgent).document()["evicted"]] == [victim]
     (evicted,) = then(engine, urgent).evicted
     assert evicted.startswith(victim.partition("/")[2])
+
+
+def probed(manifest, seconds):
+    probe = {"tcpSocket": {"port": 80}, "initialDelaySeconds": seconds}
+    manifest["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = probe
+    return manifest
+
+
+def test_a_pod_is_healthy_after_its_probes_and_before_min_ready_seconds(tmp_path):
+    manifest = probed(app("Deployment", "web", template(1, 0), replicas=3, minReadySeconds=100), 30)
+    engine = at(loaded(node("a"), manifest, budget(minAvailable=1)), 10)
+    for each in copies(engine, tmp_path):
+        assert [allowed(at(each, second)) for second in (29, 30)] == [0, 2]
+
+
+def test_a_running_pod_stays_healthy_when_a_new_template_has_slower_probes(tmp_path):
+    engine = ran(node("a"), probed(web(4), 30), budget(minAvailable=1))
+    assert (engine.now, allowed(engine)) == (30 * SECOND, 3)
+    engine.apply(probed(web(4), 600))
+    for each in copies(engine, tmp_path):
+        assert allowed(at(each, 40)) == 2  # the rollout may take one old pod away at once
+
+
+def test_a_run_does_not_wait_for_the_probes_of_pods_without_a_budget():
+    assert ran(node("a"), probed(web(2), 30), budget("other", minAvailable=1)).now == 0
+
+
+def test_a_pool_removes_a_node_once_the_probes_give_the_budget_room():
+    apart = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": "kubernetes.io/hostname"}
+    preferred = [{"weight": 100, "podAffinityTerm": apart}]
+    affinity = {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
+    manifest = probed(web(2, affinity=affinity), 900)
+    engine = loaded(pool(), member("n1"), member("n2"), manifest, budget(minAvailable=1))
+    assert len(set(at(engine, 899).bindings.values())) == 2
+    engine.run()
+    assert len(engine.cluster.nodes) == 1
+
+
+@pytest.mark.parametrize("with_job", [False, True])
+def test_the_command_whatif_warns_only_of_a_status_that_no_controller_can_tell(with_job, tmp_path):
+    etl = job("etl", 2, template(1, meta={"labels": {"app": "etl"}}), scheduling=None)
+    of_job = [etl, budget("etl", maxUnavailable=1)] if with_job else []
+    path = tmp_path / "cluster.yaml"
+    path.write_text(yaml.safe_dump_all([node("a"), node("b"), web(2), budget(minAvailable=1), *of_job]))
+    result = CliRunner().invoke(main, ["whatif", "-f", str(path), "--drain", "a"])
+    assert result.exit_code == 0
+    warnings = [line for line in result.stderr.splitlines() if "disruptionsAllowed" in line]
+    assert ["PodDisruptionBudget/etl:" in line for line in warnings] == [True] * with_job
 
 
 def test_a_dumped_budget_is_used_up_and_keeps_the_pods_that_the_dump_lacks(tmp_path):

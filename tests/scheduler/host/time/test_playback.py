@@ -88,7 +88,7 @@ def test_a_loop_names_the_pods_that_are_evicted_repeatedly_and_their_latest_pree
     [
         (
             "localqueue/q",
-            "Kueue evicts P, Q again and again, because pods find no node within waitForPodsReady.timeout",
+            "Kueue evicts P, Q again and again, because pods are not ready within waitForPodsReady.timeout",
         ),
         (
             "X",
