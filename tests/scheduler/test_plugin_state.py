@@ -132,3 +132,30 @@ def test_a_change_in_place_is_noticed(make, change, tmp_path):
 
     with pytest.raises(GangschedError, match="would lose memory of"):
         with_one_pod(Stateful).save(tmp_path / "saved")
+
+
+class OneTicket:
+    """Lets one pod start."""
+
+    def __init__(self):
+        self.ticket = "unused"
+
+    def filter(self, state, pod, node):
+        if not hasattr(self, "ticket"):
+            return unresolvable("the ticket is used")
+
+    def post_bind(self, pod, node_name):
+        del self.ticket
+
+
+@pytest.mark.parametrize("copy", COPIES.values(), ids=COPIES)
+def test_a_deleted_attribute_stays_deleted_in_a_copy(copy):
+    engine = copy(with_one_pod(OneTicket))
+    engine.apply(make_pod("b").obj())
+    engine.run()
+    assert list(engine.bindings) == ["default/a"]
+
+
+def test_save_refuses_a_deleted_attribute(tmp_path):
+    with pytest.raises(GangschedError, match='ticket of plugin "OneTicket"'):
+        with_one_pod(OneTicket).save(tmp_path / "saved")
