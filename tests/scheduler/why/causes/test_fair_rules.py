@@ -53,6 +53,18 @@ def test_a_job_that_may_borrow_lacks_only_free_resources():
     assert {"add-nodes", "wait-for-jobs"} <= set(remedies_that_start(engine, "j"))
 
 
+def test_a_job_that_needs_a_loan_and_a_cleared_node_is_told_that_a_loan_evicts_nothing():
+    cluster = [node("x", 8), node("y", 8), queue("a"), queue("b", 4), queue("c")]
+    running = [*gang("old", "b", 2, 2, gpu=5), *gang("rival", "c", 1, 2, gpu=8)]
+    urgent = gang("j", "a", 1, 1, priority=1000, gpu=4)
+    engine, _ = play(cluster, running, urgent, policy="proportion", plugins=["DefaultPreemption"])
+    answer = engine.why("j")
+    assert answer.cause == "fragmentation"
+    assert "It needs a loan beyond the share of queue a" in about_loans(answer)[0]
+    assert "a loan evicts nothing" in answer.preemption
+    assert remedies_that_start(engine, "j")
+
+
 def test_a_queue_at_its_share_gets_no_loan():
     running = [node("n", 8), queue("a"), queue("b"), *gang("old", "a", 4, 4), *gang("huge", "b", 9, 9)]
     engine, _ = play(running, gang("j", "a", 2, 2), policy="proportion")
@@ -159,6 +171,14 @@ def test_a_job_is_told_of_the_urgent_job_of_its_own_queue_only(policy):
 def test_an_urgent_job_that_lacks_a_pod_is_ahead_of_nobody():
     running = [node("n", 8), queue("a"), *gang("old", "a", 8, 8)]
     engine, _ = play(running, [*gang("j", "a", 2, 2), *gang("urgent", "a", 1, 2, priority=1000)], policy="drf")
+    assert "goes first" not in str(engine.why("j"))
+
+
+@pytest.mark.parametrize(("policy", "own_queue"), [("drf", queue("a", capability=4)), ("proportion", queue("a"))])
+def test_an_urgent_job_above_its_queues_whole_limit_is_ahead_of_nobody(policy, own_queue):
+    running = [node("n", 8), own_queue, queue("b"), *gang("old", "b", 8, 8)]
+    waiting = [*gang("j", "a", 2, 2), *gang("urgent", "a", 6, 6, priority=1000)]
+    engine, _ = play(running, waiting, policy=policy)
     assert "goes first" not in str(engine.why("j"))
 
 
