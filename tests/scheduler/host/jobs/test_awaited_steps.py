@@ -101,3 +101,13 @@ def test_a_longer_timeout_ends_that_loop():
         *NODES, slow, configuration(waitForPodsReady={"timeout": "1h"}), policy="kueue", finish_by_duration=True
     )
     assert (engine.job_state("jobset/j"), engine.eviction_loop) == ("complete", None)
+
+
+def test_a_deleted_job_set_leaves_no_note_of_its_held_steps():
+    engine = started(NODES, PIPELINE)
+    held = list(engine.api_server.admission.held.values())
+    order = engine.api_server.admission.start_order
+    assert held
+    assert all(map(order.awaits_an_end, held))
+    engine.delete(PIPELINE)
+    assert not any(map(order.awaits_an_end, held))
