@@ -9,11 +9,10 @@ from gangsched_framework.saved_state import State
 def add_periodic_retries(state: State) -> None:
     """Name every rejected job. One retry shows which of them an undeclared plugin refuses, if the engine has one."""
     core = state["core"]
-    period = state["settings"].unschedulable_timeout
     records = (record for record, _, _ in core["queue"]["entities"])
     jobs = [_key_of(record) for record in records if record.get("params", record).get("awaits_release")]
     if jobs:
-        core["queue"]["periodic"] = {"due": (core["time"] // period + 1) * period, "jobs": jobs}
+        core["queue"]["periodic"] = {"first_refusal": core["time"], "jobs": jobs}
 
 
 def _key_of(record: State) -> EntityKey:

@@ -214,3 +214,18 @@ def test_a_fork_inside_the_instant_of_the_retry_keeps_it():
     engine.run_until("60m", lambda: forks.append(engine.fork()))
     forks[0].run_until("60m")
     assert running(forks[0]) == {"night"}
+
+
+@pytest.mark.parametrize("finish_by_duration", [False, True])
+def test_a_run_asks_again_if_time_has_passed_since_the_refusal(finish_by_duration):
+    engine = engine_with([Filter], *lone("night"), finish_by_duration=finish_by_duration)
+    engine.run_until(OPENING + SECOND)  # the last retry was at 55 minutes
+    assert running(engine) == set()
+    fork = engine.fork()
+    fork.run(max_cycles=1)
+    assert (fork.now, running(fork)) == (OPENING + SECOND, {"night"})
+
+
+def test_a_second_run_at_the_same_time_asks_nothing():
+    engine = engine_with([Never], *lone("night"))
+    assert [len(engine.run()) for _ in range(2)] == [1, 0]
