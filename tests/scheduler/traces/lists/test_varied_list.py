@@ -88,3 +88,34 @@ def test_with_outages_a_seed_moves_the_jobs_of_a_list_as_it_does_without():
     trace = saved([each for row in ROWS for each in job_with_pods(**row)])
     assert times(trace, seed=3, mtbf="9000d") == times(trace, seed=3, resample="days") != times(trace)
     assert times(trace, seed=3, mtbf="9000d", resample="none") == times(trace)
+
+
+def without_gpus(name, submit):
+    job, pod = job_with_pods(name, submit, 60)
+    pod["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1"}}
+    return [job, pod]
+
+
+def arrivals(items, **options):
+    replay = replay_trace(saved(items), "1x8gpu", policy="fifo", quiet=True, **options)
+    return sorted(job["created"] for job in replay.jobs)
+
+
+@pytest.mark.parametrize("options", [{"seed": 1}, {"seed": 2, "resample": "days", "load": 2}])
+def test_an_old_pod_adds_no_empty_days_to_a_resample(options):
+    age = 100 * 86_400 + 600
+    jobs = [each for row in ROWS for each in job_with_pods(**row)]
+    later_by = age // options.get("load", 1)
+    expected = [0, *(time + later_by for time in arrivals(jobs, **options))]
+    assert arrivals([*without_gpus("install", -age), *jobs], **options) == expected
+
+
+def test_one_late_gpu_job_does_not_fix_the_days_of_a_cpu_cluster():
+    items = [each for row in ROWS for each in without_gpus(row["name"], row["submit"])]
+    items += job_with_pods("late", 5 * 86_400, 60)
+    assert arrivals(items, seed=1, resample="days") != arrivals(items)
+
+
+def test_the_default_resample_reorders_the_days_before_until():
+    items = [each for row in ROWS for each in job_with_pods(**row)]
+    assert arrivals(items, seed=1, until="4d") == arrivals(items, seed=1, until="4d", resample="days")
