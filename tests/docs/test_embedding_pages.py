@@ -10,6 +10,7 @@ from typing import Protocol
 
 import pytest
 import yaml
+from attrs import evolve
 
 from gangsched import Engine
 from gangsched_framework import backfill, interface, registry
@@ -79,6 +80,25 @@ def test_the_plugins_of_the_guide_change_the_result(read):
     plain.apply(make_pod("p").requests(gpu=4).obj())
     plain.run()
     assert plain.bindings == {"default/p": "gpus-16"}
+
+
+@pytest.mark.parametrize(("annotations", "node"), [({"zones": "b,c"}, "in-b"), ({}, "in-a")])
+def test_the_filter_of_the_guide_reads_what_its_pre_filter_wrote(read, annotations, node):
+    engine = Engine(plugins=[read("guides/plugins.md#first-plugins").ListedZones])
+    engine.apply(make_node(f"in-{zone}").capacity(cpu=4).label("zone", zone).obj() for zone in "ab")
+    engine.apply(evolve(make_pod("p").obj(), annotations=annotations))
+    engine.run()
+    assert engine.bindings == {"default/p": node}
+
+
+@pytest.mark.parametrize(("app", "victims"), [("db", []), ("web", ["default/old"])])
+def test_the_preemption_of_the_guide_spares_only_databases(read, app, victims):
+    engine = Engine(plugins=[read("guides/plugins.md#first-plugins").SpareDatabases])
+    engine.apply(make_node("n1").capacity(gpu=8).obj())
+    engine.apply(make_pod("old").label("app", app).requests(gpu=8).node("n1").obj())
+    engine.apply(make_pod("urgent").priority(9).requests(gpu=8).obj())
+    engine.run()
+    assert list(engine.evicted) == victims
 
 
 @pytest.mark.quick(only=["OneZone", "FastOneZone"])
