@@ -113,7 +113,20 @@ def attempts_in_an_hour(engine):
 @pytest.mark.parametrize("job", [lone, gang, gang_in_rack])
 @pytest.mark.parametrize("plugin", [Filter, PreFilter, Reserve, Permit])
 def test_a_refused_job_starts_at_the_first_retry_after_the_refusal_ends(plugin, job, accelerators):
-    assert_starts_on_the_hour(engine_with([plugin], job("night"), accelerators=accelerators))
+    engine = engine_with([plugin], job("night"), accelerators=accelerators)
+    if plugin is Permit and job is not lone:  # such a gang is also tried in the last instant of each call
+        engine.run_until("2h")
+        assert {pod.status.start_time for pod in engine.cluster.pods.values()} == {60 * MINUTE}
+    else:
+        assert_starts_on_the_hour(engine)
+
+
+@pytest.mark.parametrize("finish_by_duration", [False, True])
+def test_a_run_ends_although_permit_refuses_a_gang(finish_by_duration):
+    engine = engine_with([Permit], gang("night"), finish_by_duration=finish_by_duration)
+    engine.run()
+    assert running(engine) == set()
+    assert engine.now < OPENING
 
 
 def test_a_refusal_of_the_placement_counts():
