@@ -113,7 +113,7 @@ from gangsched_framework.testing import make_node, make_pod
 
 @pytest.mark.parametrize("name", "ab")
 def test_it(gangsched_benchmark, name):
-    gangsched_benchmark(make_node("n").capacity(gpu=8).obj(), make_pod(name).obj(), rounds=2, by_plugin=True)
+    gangsched_benchmark(make_node("n").capacity(gpu=8, pods=0).obj(), make_pod(name).obj(), rounds=2, by_plugin=True)
 """
 
 

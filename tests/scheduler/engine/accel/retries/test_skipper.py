@@ -49,12 +49,13 @@ ORDERS = {
     "undeclared": {"plugins": [LastTriedFirst]},
     "stable": {"plugins": [ByLastLetter]},
 }
+ORDERS = {name: {**options, "retry": "backoff"} for name, options in ORDERS.items()}  # a sort would select on-release
 
 
 def play(path, rows, order, *, idle, until=None, shares=True):
     path.write_text("\n".join(("submit_s,duration_s,num_gpus,vc", *rows)) + "\n")
     complaints, log = Complaints(str(path), False), io.StringIO()
-    engine = Engine(idle=idle, retry="backoff", **ORDERS[order])
+    engine = Engine(idle=idle, **ORDERS[order])
     source = open_trace(complaints)
     player = Player(engine, source.header, complaints, log=OutcomeLog(log), declare_queues=True, until=until)
     player.watch = series = ShareSeries(engine) if shares else None
