@@ -84,6 +84,10 @@ def test_skipping_changes_nothing(tmp_path, order, seeds):
         assert few <= many
 
 
+def test_a_skipped_retry_that_needs_a_loan_comes_after_the_jobs_within_their_shares(tmp_path):
+    test_skipping_changes_nothing(tmp_path, "proportion", seeds=[9])
+
+
 @pytest.mark.parametrize("order", ["proportion", "stable"])
 def test_skipping_changes_no_sample_of_thinned_shares(tmp_path, monkeypatch, order):
     monkeypatch.setattr(share_log, "MOST_SAMPLES", 8)
