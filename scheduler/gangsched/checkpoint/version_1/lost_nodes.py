@@ -7,24 +7,22 @@ from __future__ import annotations
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
-from gangsched.host.node_losses import following_readiness
+from gangsched.host.node_losses import OF_LOST_NODE, following_readiness
 from gangsched.host.server.server_objects import uid_on_server
-from gangsched.manifests.reading.context import Context
 from gangsched_framework.objects import Node
 
-_OF_LOST_NODE = "field lost Node/"
-"""With the node's name, this is the subject of the warning about a node that was deleted or not Ready."""
 _OF_TAINTS = "field Node taints"
 """The subject of the warning that a new NoExecute taint has evicted nothing."""
 
 
 def follow_lost_nodes(core: Scheduler, server: ApiServer) -> None:
-    """Start the evictions that the old release left out, and withdraw its warnings about them."""
+    """Start the evictions that the old release left out. A deleted node's warning stays until its pods leave."""
     context = server._decoder.context
     context.facts.pop("lost nodes", None)  # when each of those warnings was given
     if not server.has_controllers:
         return
-    named = _take_named_nodes(context)
+    named = [subject.removeprefix(OF_LOST_NODE) for subject in context._warned if subject.startswith(OF_LOST_NODE)]
+    _withdraw_outdated_warnings(core, server, named)
     has_unheeded_taint = _OF_TAINTS in context._warned
     context.withdraw(_OF_TAINTS)
     losses = server.controllers.node_losses
@@ -38,11 +36,11 @@ def follow_lost_nodes(core: Scheduler, server: ApiServer) -> None:
             losses.note_tainted(node.name)
 
 
-def _take_named_nodes(context: Context) -> list[str]:
-    subjects = [subject for subject in context._warned if subject.startswith(_OF_LOST_NODE)]
-    for subject in subjects:
-        context.withdraw(subject)
-    return [subject.removeprefix(_OF_LOST_NODE) for subject in subjects]
+def _withdraw_outdated_warnings(core: Scheduler, server: ApiServer, named: list[str]) -> None:
+    """A node that exists is Ready again or gets its taint now, and one without pods has nothing left to lose."""
+    for name in named:
+        if core.node(name) is not None or not server.jobs.by_node().pods(name):
+            server._decoder.context.withdraw(OF_LOST_NODE + name)
 
 
 def _deleted_nodes(core: Scheduler, server: ApiServer, named: list[str]) -> list[str]:
