@@ -96,6 +96,13 @@ def test_with_an_age_they_decide_alike_too(seed, ages, retry, tmp_path):
     assert_all_decide_alike(seed, tmp_path, plugin_args=ages, retry="on-release" if has_backfill else retry)
 
 
+@pytest.mark.parametrize("seed", [45, 173])
+def test_a_victim_gets_no_loan_for_the_share_that_it_has_freed(seed):
+    engine, jobs = start(seed)
+    play(engine, jobs)
+    assert [text for text in engine.warnings if "eviction loop" in text] == []
+
+
 @pytest.mark.quick(seeds=[2])
 @pytest.mark.parametrize("seed", seeds(16, 400))
 def test_each_reclaimer_starts_at_once_and_leaves_sound_groups(seed):
