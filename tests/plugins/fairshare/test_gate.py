@@ -92,9 +92,12 @@ class Lab:
             return {"a": self.share_with_loan("a", other="b"), "b": self.share_with_loan("b", other="a")}
         return {"a": both(OF_TEAM), "b": both(OF_TEAM)} | ({"ab": both(OF_LAB)} if self.is_hierarchy else {})
 
+    def deserved(self):
+        return {each.name: each.deserved for each in self.engine.shares().queues}
+
     def share_with_loan(self, team, other):
         """While the other team's unused share is free, a team below its own may take what is free."""
-        deserved = {each.name: each.deserved for each in self.engine.shares().queues}
+        deserved = self.deserved()
         limits = dict(deserved[team])
         for name in RESOURCES:
             free = TOTAL - requested(self.running("ab"), name)
@@ -124,6 +127,8 @@ def test_a_pod_passes_if_its_queue_has_room_beside_the_running_and_nominated_pod
             passes = team not in lab.closed and all(
                 fits(pod, lab.running(teams) + lab.nominated_before(pod, teams), most) for teams, most in limits.items()
             )
+            if sort == "Proportion" and (nominated := lab.nominated_before(pod, team)):  # beside them it gets no loan
+                passes = passes and fits(pod, lab.running(team) + nominated, lab.deserved()[team])
             _, status = plugin.pre_filter(CycleState(), pod, [])
             assert (status is None) == passes
             assert (hint(pod, None, None) is Hint.QUEUE) == (has_room and team not in lab.closed)
