@@ -128,8 +128,8 @@ def test_what_nominated_pods_reserve_of_a_limit(seed, plugins):
         else:
             nominator.add(pod, rng.choice(("n0", "n1", "")))
         for job in accounts.jobs.values():
-            assert gate._reserved(job) == reserved_beside(job, accounts, nominator)
-            seen.add(gate._reserved(job))
+            assert gate._nominees.reserved(job) == reserved_beside(job, accounts, nominator)
+            seen.add(gate._nominees.reserved(job))
     assert len(seen) > 2
 
 

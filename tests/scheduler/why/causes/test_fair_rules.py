@@ -5,7 +5,7 @@ import json
 import pytest
 from attrs import evolve
 
-from gangsched import make_pod, make_queue, replay_trace, to_manifest
+from gangsched import Engine, make_node, make_pod, make_queue, replay_trace, to_manifest
 from tests.plugins.queue_sort.elastic import by_job, gang, node, play, queue
 
 WITHOUT_SHARES = ["drf", "hdrf", "fairshare"]
@@ -63,6 +63,29 @@ def test_a_job_that_needs_a_loan_and_a_cleared_node_is_told_that_a_loan_evicts_n
     assert "It needs a loan beyond the share of queue a" in about_loans(answer)[0]
     assert "a loan evicts nothing" in answer.preemption
     assert remedies_that_start(engine, "j")
+
+
+@pytest.mark.parametrize("gpus", [7, 9], ids=["within the share by itself", "above the share"])
+def test_a_job_gets_no_loan_until_the_nominated_job_of_its_queue_has_started(gpus):
+    def pod(name, team, count):
+        return make_pod(name).requests(gpu=count).in_queue(team)
+
+    engine = Engine(policy="proportion", plugins=["DefaultPreemption"], on_warning=lambda _: None)
+    engine.apply(make_node("x").capacity(gpu=2).obj(), make_node("y").capacity(gpu=14).obj(), queue("a"), queue("b"))
+    victim = (
+        pod("victim", "b", 2).node("x").terminating().condition("DisruptionTarget", "True", "PreemptionByScheduler")
+    )
+    nominee = pod("nominee", "a", 2).priority(100).node_selector("kubernetes.io/hostname", "x").nominated("x")
+    engine.apply(pod("old", "b", 2).node("y").obj(), pod("huge", "b", 20).obj(), victim.obj(), nominee.obj())
+    engine.apply(pod("j", "a", gpus).obj())
+    engine.run_until("20s")
+    assert about_loans(engine.why("pod/j")) == [
+        "It needs a loan beyond the share of queue a, and gets none while another job of that queue is nominated."
+        " That job's pods count too."
+    ]
+    engine.delete("pod/victim")
+    engine.run_until("21s")
+    assert engine.bindings["default/j"] == "y"
 
 
 def test_a_queue_at_its_share_gets_no_loan():
