@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched import Engine
 from gangsched_framework.testing import make_pod
 from tests.plugins.queue_sort.elastic import gang, node, play, queue, victims
 from tests.plugins.queue_sort.tables import job, starts
@@ -31,3 +32,32 @@ def test_both_paths_keep_a_loan_from_clearing_a_node():
     urgent = job("urgent", "a", 4, submit=10, priority=1000) | {"pods": 1}
     queues = [queue("a"), queue("b", 4), queue("c")]
     assert starts([*old, rival, urgent], "2x8gpu", queues, **PREEMPTING)["urgent"] == 100
+
+
+@pytest.mark.parametrize("retry", RETRIES)
+@pytest.mark.parametrize("priority", [100, 200], ids=["older", "higher"])
+@pytest.mark.parametrize("plugins", [["DefaultPreemption"], ["DefaultPreemption", "Reclaim"]], ids=" and ".join)
+def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, priority, retry):
+    """Queue a deserves 8 GPUs. The job outranks ``own``, so it does not go last, and no release follows the binding."""
+
+    def pod(name, team, gpus):
+        return make_pod(name).requests(gpu=gpus).in_queue(team)
+
+    def leaving(victim):
+        return victim.terminating().condition("DisruptionTarget", "True", "PreemptionByScheduler").obj()
+
+    engine = Engine(policy="proportion", plugins=plugins, retry=retry, on_warning=lambda _: None)
+    engine.apply(node("x", 2), node("y", 14), queue("a"), queue("b"), pod("huge", "b", 20).obj())
+    engine.apply(pod("own", "a", 1).node("y").obj(), pod("old", "b", 2).node("y").obj())
+    engine.apply(leaving(pod("small", "b", 2).node("x")), leaving(pod("large", "b", 6).node("y")))
+    engine.apply(pod("j", "a", 9).priority(priority).obj())
+    engine.run_until("1s")
+    nominee = pod("nominee", "a", 2).priority(100).node_selector("kubernetes.io/hostname", "x")
+    engine.apply(nominee.nominated("x").obj())
+    engine.run_until("20s")
+    assert "default/j" not in engine.bindings
+
+    engine.delete("pod/small")
+    engine.delete("pod/large")
+    engine.run_until("40s")
+    assert engine.bindings["default/j"] == "y"
