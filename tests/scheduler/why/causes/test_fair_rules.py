@@ -65,8 +65,9 @@ def test_a_job_that_needs_a_loan_and_a_cleared_node_is_told_that_a_loan_evicts_n
     assert remedies_that_start(engine, "j")
 
 
-@pytest.mark.parametrize("gpus", [7, 9], ids=["within the share by itself", "above the share"])
-def test_a_job_gets_no_loan_until_the_nominated_job_of_its_queue_has_started(gpus):
+def beside_a_nominee(*, gpus, priority=0, old_gpus=2):
+    """Queue a deserves 8 GPUs. Its pod of 2 GPUs and priority 100 waits for a victim when the pod j comes."""
+
     def pod(name, team, count):
         return make_pod(name).requests(gpu=count).in_queue(team)
 
@@ -76,9 +77,28 @@ def test_a_job_gets_no_loan_until_the_nominated_job_of_its_queue_has_started(gpu
         pod("victim", "b", 2).node("x").terminating().condition("DisruptionTarget", "True", "PreemptionByScheduler")
     )
     nominee = pod("nominee", "a", 2).priority(100).node_selector("kubernetes.io/hostname", "x").nominated("x")
-    engine.apply(pod("old", "b", 2).node("y").obj(), pod("huge", "b", 20).obj(), victim.obj(), nominee.obj())
-    engine.apply(pod("j", "a", gpus).obj())
+    engine.apply(pod("old", "b", old_gpus).node("y").obj(), pod("huge", "b", 20).obj(), victim.obj(), nominee.obj())
+    engine.apply(pod("j", "a", gpus).priority(priority).obj())
     engine.run_until("20s")
+    return engine
+
+
+def test_the_nominated_job_counts_when_a_job_is_told_why_it_does_not_preempt():
+    engine = beside_a_nominee(gpus=7, priority=50, old_gpus=8)
+    assert "it would pass its queue's share, and a loan evicts nothing" in engine.why("pod/j").preemption
+
+
+def test_a_nominated_job_whose_victims_have_ended_is_not_told_to_wait_for_them():
+    engine = beside_a_nominee(gpus=9, priority=200)
+    assert "waits for the victims" in engine.why("pod/nominee").preemption
+    engine.delete("pod/victim")
+    engine.run_until("60s")
+    assert "no victims whose end lets its queue admit it" in engine.why("pod/nominee").preemption
+
+
+@pytest.mark.parametrize("gpus", [7, 9], ids=["within the share by itself", "above the share"])
+def test_a_job_gets_no_loan_until_the_nominated_job_of_its_queue_has_started(gpus):
+    engine = beside_a_nominee(gpus=gpus)
     assert about_loans(engine.why("pod/j")) == [
         "It needs a loan beyond the share of queue a, and gets none while another job of that queue is nominated."
         " That job's pods count too."
