@@ -4,7 +4,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched_framework.testing import make_pod
-from tests.plugins.queue_sort.elastic import gang, node, play, queue, victims
+from tests.plugins.queue_sort.elastic import by_job, gang, node, play, queue, victims
 from tests.plugins.queue_sort.tables import job, starts
 from tests.plugins.reclaim.borrowers import RETRIES
 
@@ -35,9 +35,10 @@ def test_both_paths_keep_a_loan_from_clearing_a_node():
 
 
 @pytest.mark.parametrize("retry", RETRIES)
+@pytest.mark.parametrize("is_gang", [False, True], ids=["pod", "gang"])
 @pytest.mark.parametrize("priority", [100, 200], ids=["older", "higher"])
 @pytest.mark.parametrize("plugins", [["DefaultPreemption"], ["DefaultPreemption", "Reclaim"]], ids=" and ".join)
-def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, priority, retry):
+def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, priority, is_gang, retry):
     """Queue a deserves 8 GPUs. The job outranks ``own``, so it does not go last, and no release follows the binding."""
 
     def pod(name, team, gpus):
@@ -50,14 +51,34 @@ def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, pr
     engine.apply(node("x", 2), node("y", 14), queue("a"), queue("b"), pod("huge", "b", 20).obj())
     engine.apply(pod("own", "a", 1).node("y").obj(), pod("old", "b", 2).node("y").obj())
     engine.apply(leaving(pod("small", "b", 2).node("x")), leaving(pod("large", "b", 6).node("y")))
-    engine.apply(pod("j", "a", 9).priority(priority).obj())
+    engine.apply(
+        gang("j", "a", 3, 3, priority=priority, gpu=3) if is_gang else pod("j", "a", 9).priority(priority).obj()
+    )
     engine.run_until("1s")
     nominee = pod("nominee", "a", 2).priority(100).node_selector("kubernetes.io/hostname", "x")
     engine.apply(nominee.nominated("x").obj())
     engine.run_until("20s")
-    assert "default/j" not in engine.bindings
+    assert not by_job(engine.bindings)["j"]
 
     engine.delete("pod/small")
     engine.delete("pod/large")
     engine.run_until("40s")
-    assert engine.bindings["default/j"] == "y"
+    assert by_job(engine.bindings)["j"] == (3 if is_gang else 1)
+
+
+@pytest.mark.parametrize("retry", RETRIES)
+def test_an_arrival_retries_no_job_that_a_loan_covers_but_no_node_takes(retry):
+    """Queue a is below its share, and a loan covers one more pod. No node has more than 3 GPUs free."""
+
+    def pod(name, team, gpus):
+        return make_pod(name).requests(gpu=gpus).in_queue(team)
+
+    engine = Engine(policy="proportion", plugins=["DefaultPreemption", "Reclaim"], retry=retry)
+    engine.apply([node(f"n{n}", 8) for n in range(4)], queue("a"), queue("b"))
+    engine.apply([pod(f"old{n}", team, 5).priority(200).node(f"n{n}").obj() for n, team in enumerate("aaab")])
+    engine.apply(pod("rival", "b", 8).obj(), pod("more", "b", 1).node("n3").obj())
+    attempts = []
+    for number in range(20):
+        engine.apply(pod(f"j{number}", "a", 4).obj())
+        attempts += engine.run_ready()
+    assert len(attempts) == 21
