@@ -91,6 +91,7 @@ def test_the_nominated_job_counts_when_a_job_is_told_why_it_does_not_preempt():
 def test_a_nominated_job_whose_victims_have_ended_is_not_told_to_wait_for_them():
     engine = beside_a_nominee(gpus=9, priority=200)
     assert "waits for the victims" in engine.why("pod/nominee").preemption
+    engine.apply(make_pod("unrelated").node("y").terminating().obj())
     engine.delete("pod/victim")
     engine.run_until("60s")
     assert "no victims whose end lets its queue admit it" in engine.why("pod/nominee").preemption
