@@ -35,10 +35,10 @@ def test_both_paths_keep_a_loan_from_clearing_a_node():
 
 
 @pytest.mark.parametrize("retry", RETRIES)
-@pytest.mark.parametrize("is_gang", [False, True], ids=["pod", "gang"])
+@pytest.mark.parametrize(("kind", "bound"), [("pod", 1), ("gang", 3), ("elastic", 3)])
 @pytest.mark.parametrize("priority", [100, 200], ids=["older", "higher"])
 @pytest.mark.parametrize("plugins", [["DefaultPreemption"], ["DefaultPreemption", "Reclaim"]], ids=" and ".join)
-def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, priority, is_gang, retry):
+def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, priority, kind, bound, retry):
     """Queue a deserves 8 GPUs. The job outranks ``own``, so it does not go last, and no release follows the binding."""
 
     def pod(name, team, gpus):
@@ -51,9 +51,12 @@ def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, pr
     engine.apply(node("x", 2), node("y", 14), queue("a"), queue("b"), pod("huge", "b", 20).obj())
     engine.apply(pod("own", "a", 1).node("y").obj(), pod("old", "b", 2).node("y").obj())
     engine.apply(leaving(pod("small", "b", 2).node("x")), leaving(pod("large", "b", 6).node("y")))
-    engine.apply(
-        gang("j", "a", 3, 3, priority=priority, gpu=3) if is_gang else pod("j", "a", 9).priority(priority).obj()
-    )
+    if kind == "pod":
+        engine.apply(pod("j", "a", 9).priority(priority).obj())
+    else:
+        engine.apply(gang("j", "a", 3, 3, priority=priority, gpu=3))
+    if kind == "elastic":  # three times its smallest pod would need no loan
+        engine.apply(make_pod("j-3").requests(gpu=1).priority(priority).in_group("j").obj())
     engine.run_until("1s")
     nominee = pod("nominee", "a", 2).priority(100).node_selector("kubernetes.io/hostname", "x")
     engine.apply(nominee.nominated("x").obj())
@@ -63,7 +66,7 @@ def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, pr
     engine.delete("pod/small")
     engine.delete("pod/large")
     engine.run_until("40s")
-    assert by_job(engine.bindings)["j"] == (3 if is_gang else 1)
+    assert by_job(engine.bindings)["j"] == bound
 
 
 @pytest.mark.parametrize("retry", RETRIES)

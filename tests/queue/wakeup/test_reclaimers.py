@@ -37,7 +37,7 @@ class Answers:
 def with_reclaim(cluster, answers_by_profile):
     accounts, frameworks = Accounts(cluster.forest), {}
     for name, answers in answers_by_profile.items():
-        order = SimpleNamespace(reclaim=answers, accounts=accounts, tenant_of=lambda entity: "tenant", preempts=False)
+        order = SimpleNamespace(reclaim=answers, accounts=accounts, tenant_of=lambda entity: "tenant")
         frameworks[name] = SimpleNamespace(fair_order=order, pre_enqueue_plugins=[])
     cluster.queue.add_profile(name, frameworks)
     return cluster
