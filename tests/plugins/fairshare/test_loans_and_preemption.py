@@ -13,6 +13,14 @@ LONE_POD = [make_pod("urgent").requests(gpu=8).priority(1000).in_queue("a").obj(
 GANG = gang("urgent", "a", 1, 1, priority=1000, gpu=8)
 
 
+def pod(name, team, gpus):
+    return make_pod(name).requests(gpu=gpus).in_queue(team)
+
+
+def leaving(victim):
+    return victim.terminating().condition("DisruptionTarget", "True", "PreemptionByScheduler").obj()
+
+
 @pytest.mark.parametrize("retry", RETRIES)
 @pytest.mark.parametrize("urgent", [LONE_POD, GANG], ids=["pod", "gang"])
 @pytest.mark.parametrize(("weight", "evicted"), [(1, {}), (2, {"old": 1})], ids=["by a loan", "within its share"])
@@ -41,12 +49,6 @@ def test_both_paths_keep_a_loan_from_clearing_a_node():
 def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, priority, kind, bound, retry):
     """Queue a deserves 8 GPUs. The job outranks ``own``, so it does not go last, and no release follows the binding."""
 
-    def pod(name, team, gpus):
-        return make_pod(name).requests(gpu=gpus).in_queue(team)
-
-    def leaving(victim):
-        return victim.terminating().condition("DisruptionTarget", "True", "PreemptionByScheduler").obj()
-
     engine = Engine(policy="proportion", plugins=plugins, retry=retry, on_warning=lambda _: None)
     engine.apply(node("x", 2), node("y", 14), queue("a"), queue("b"), pod("huge", "b", 20).obj())
     engine.apply(pod("own", "a", 1).node("y").obj(), pod("old", "b", 2).node("y").obj())
@@ -73,9 +75,6 @@ def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, pr
 def test_an_arrival_retries_no_job_that_a_loan_covers_but_no_node_takes(retry):
     """Queue a is below its share, and a loan covers one more pod. No node has more than 3 GPUs free."""
 
-    def pod(name, team, gpus):
-        return make_pod(name).requests(gpu=gpus).in_queue(team)
-
     engine = Engine(policy="proportion", plugins=["DefaultPreemption", "Reclaim"], retry=retry)
     engine.apply([node(f"n{n}", 8) for n in range(4)], queue("a"), queue("b"))
     engine.apply([pod(f"old{n}", team, 5).priority(200).node(f"n{n}").obj() for n, team in enumerate("aaab")])
@@ -85,3 +84,17 @@ def test_an_arrival_retries_no_job_that_a_loan_covers_but_no_node_takes(retry):
         engine.apply(pod(f"j{number}", "a", 4).obj())
         attempts += engine.run_ready()
     assert len(attempts) == 21
+
+
+def test_a_nominees_start_retries_no_job_of_another_queue():
+    engine = Engine(policy="proportion", plugins=["DefaultPreemption", "Reclaim"], on_warning=lambda _: None)
+    engine.apply([node(f"n{n}", 8) for n in range(10)], node("x", 8), queue("a"), queue("c", capability=8))
+    engine.apply([leaving(pod(f"victim{n}", "a", 8).node(f"n{n}")) for n in range(10)])
+    engine.apply(pod("low", "c", 1).node("x").obj(), pod("high", "c", 4).priority(500).node("x").obj())
+    engine.apply([pod(f"refused{n}", "c", 6).priority(200).obj() for n in range(10)])
+    engine.apply([pod(f"nominee{n}", "a", 8).priority(100).nominated(f"n{n}").obj() for n in range(10)])
+    engine.run_until("20s")
+    for n in range(10):
+        engine.delete(f"pod/victim{n}")
+    assert len(engine.run_ready()) == 20
+    assert len(engine.bindings) == 10
