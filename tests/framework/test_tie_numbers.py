@@ -32,8 +32,19 @@ def test_a_copy_keeps_the_ranks_and_whether_sessions_use_them():
     original, copy, groups = Ties(by_arrival=True, in_sessions=True), Ties(by_arrival=True), [leaf("b"), leaf("a")]
     for group in groups:
         original.enter(group.key)
-    copy.restore_state(original.export_state(), jobs=sorted(original.ranks))
+    copy.restore_state(original.export_state(), jobs=sorted(group.key for group in groups))
     assert list(map(copy.session_rank, groups)) == [1, 2]
+
+
+def test_a_copy_and_its_original_give_their_own_ranks():
+    original, copy = Ties(by_arrival=True), Ties(by_arrival=True)
+    original.enter(leaf("group").key)
+    original.enter(pod("lone").entity_key)
+    copy.restore_state(original.export_state(), jobs=[])
+    copy.enter(pod("later").entity_key)
+    original.leave(leaf("group").key)
+    jobs = leaf("group"), pod("lone"), pod("later")
+    assert [list(map(each.rank, jobs)) for each in (original, copy)] == [[0, 2, 0], [1, 2, 3]]
 
 
 def test_sessions_use_no_ranks_after_a_checkpoint_of_an_earlier_release():

@@ -49,7 +49,18 @@ def refused_jobs():
     return engine
 
 
-SCENES = {"sorted": sorted_gangs, "tied": tied_pods, "refused": refused_jobs}
+def ranked_jobs():
+    engine = Engine(policy="fifo", job_order="arrival")
+    group, *members = gang("d", "1h")
+    engine.apply(group, members, make_pod("c").requests(gpu=8).obj())
+    engine.apply(gang("b", "1h"), make_pod("a").requests(gpu=8).obj())
+    for member in members:  # afterwards, only the stored ranks tell that this gang came first
+        engine.delete(member)
+        engine.apply(member)
+    return engine
+
+
+SCENES = {"sorted": sorted_gangs, "tied": tied_pods, "refused": refused_jobs, "ranked": ranked_jobs}
 
 
 def stored(name, *plugins):
@@ -73,6 +84,15 @@ def test_it_keeps_names_for_its_ties():
     for engine, started in ((stored("tied"), {"a", "b"}), (tied_pods(), {"d", "c"})):
         engine.apply(make_pod(name).requests(gpu=4).obj() for name in "ba")
         assert running_at("1s", engine) == started
+
+
+def test_it_keeps_the_order_in_which_its_gangs_and_lone_pods_arrived():
+    engine = stored("ranked")
+    rank, pods = engine.core.world.forest.ties.rank, engine.cluster.pods
+    assert [rank(pods[f"default/{name}"]) for name in ("d-0", "c", "b-0", "a")] == [1, 2, 3, 4]
+    for count in range(1, 5):
+        engine.apply(make_node(f"n{count}").capacity(gpu=8).obj())
+        assert running_at(f"{count}s", engine) == set("dcba"[:count])
 
 
 def test_its_refused_jobs_get_the_periodic_retries():
