@@ -24,7 +24,7 @@ PREEMPTING = "--plugin", "Priority", "--plugin", "DefaultPreemption"
 
 
 def rows(whole_trace: Path) -> Rows:
-    yield "Jobs", "Nodes", "Policy", "Priority and DefaultPreemption", "CPU s", "Peak MB"
+    yield "Jobs", "Nodes", "Policy", "Priorities and preemption", "CPU s", "Peak MB"
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         yield from _rows_of(folder, EXAMPLE, "the Philly example", 64, ("drf", "fifo", "drf --full-engine"))
@@ -32,14 +32,15 @@ def rows(whole_trace: Path) -> Rows:
 
 
 def _rows_of(folder: Path, table: Path, about: str, nodes: int, policies: Sequence[str]) -> Rows:
-    """One whole command for each policy, after one of plain drf, which ignores the priorities."""
+    """One whole command for each policy, after one of plain drf on the same jobs without priorities."""
     opener = gzip.open if table.suffix == ".gz" else open
     with opener(table, "rt", encoding="utf-8") as file:
         jobs = list(csv.DictReader(file))
-    job_tables.write_csv(folder / "jobs.csv", job_tables.with_priorities(jobs))
+    job_tables.write_csv(folder / "jobs.csv", jobs)
     replay = "replay", "jobs.csv", "--nodes", f"{nodes}x8gpu", "-o", "json", "--policy"
     command(folder, *replay, "drf", *PREEMPTING, "--until", "1s")  # compiles the modules
     yield f"{about}, {len(jobs):,}", str(nodes), "`drf`", "no", *command(folder, *replay, "drf")
+    job_tables.write_csv(folder / "jobs.csv", job_tables.with_priorities(jobs))
     for policy in policies:
         yield "", "", f"`{policy}`", "yes", *command(folder, *replay, *policy.split(), *PREEMPTING)
 
