@@ -6,9 +6,8 @@ from random import Random
 import pytest
 
 from gangsched import Engine, replay_trace
-from gangsched.engine.accel.retries import skipper
 from gangsched.engine.accel.retries.gang_failure import GangFailure
-from gangsched.engine.accel.retries.slot_counts import SlotCounts
+from gangsched.engine.accel.retries.skipper import RetrySkipper
 from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched_framework.testing import make_pod, make_pod_group
 from tests.budget import seeds
@@ -22,11 +21,6 @@ OPTIONS = {
     "no placements": {"feature_gates": {"TopologyAwareWorkloadScheduling": False, "CompositePodGroup": False}},
     "two passes": {"group_scheduling": {"evaluation": "doubleRun", "preCheck": False}},
 }
-
-
-@pytest.fixture(params=[0, skipper.FEW_PODS], ids=["always counted", "counted in a backlog"])
-def few_pods(request, monkeypatch):
-    monkeypatch.setattr(skipper, "FEW_PODS", request.param)
 
 
 def wide_gang(rng, name):
@@ -77,7 +71,7 @@ def story(seed, *, idle, logged, **options):
 @pytest.mark.quick(only=["always counted-0-default"])
 @pytest.mark.parametrize("options", OPTIONS)
 @pytest.mark.parametrize("seed", seeds(2, 40))
-def test_gangs_end_as_if_every_retry_ran(seed, options, few_pods):
+def test_gangs_end_as_if_every_retry_ran(seed, options):
     plain, log = story(seed, idle=False, logged=True, **OPTIONS[options])
 
     assert story(seed, idle=True, logged=True, **OPTIONS[options]) == (plain, log)
@@ -87,7 +81,7 @@ def test_gangs_end_as_if_every_retry_ran(seed, options, few_pods):
 @pytest.mark.quick(only=["counted in a backlog-0-pods"])
 @pytest.mark.parametrize("column", ["pods", "nodes"])
 @pytest.mark.parametrize("seed", seeds(3, 40))
-def test_a_replay_gives_the_same_summary(seed, column, few_pods):
+def test_a_replay_gives_the_same_summary(seed, column):
     rng = Random(seed)
     sizes = [(rng.randint(1, 7), rng.choice((2, 4, 8))) for _ in range(25)]
     rows = [
@@ -116,13 +110,15 @@ def test_a_wide_gang_is_tried_when_it_arrives_and_when_it_fits(monkeypatch, tmp_
     assert derived.count('Unschedulable","pods') == 20  # one line for each number of slots
 
 
-@pytest.mark.parametrize(("gangs", "is_counted"), [(4, False), (5, True)])
-def test_small_gangs_are_counted_only_when_many_wait(monkeypatch, gangs, is_counted):
+def test_one_small_gang_is_tried_when_it_arrives_and_when_it_has_room(monkeypatch):
     rows = [{"submit": 0, "duration": 100 * at, "gpus": 8} for at in range(1, 5)]
-    rows += [{"submit": 1, "duration": 10, "gpus": 32}] * gangs
-    counted = calls_of(monkeypatch, SlotCounts, "add")
-    replay_trace(rows, "4x8gpu", quiet=True)
-    assert bool(counted) == is_counted
+    rows.append({"submit": 1, "duration": 10, "gpus": 32})
+    failures = calls_of(monkeypatch, RetrySkipper, "failed")
+
+    replay = replay_trace(rows, "4x8gpu", quiet=True)
+
+    assert replay.whole_jobs[-1]["queued"] >= 399
+    assert len(failures) == 1  # not once more for each of the three nodes that are freed too early
 
 
 def test_the_reason_of_a_waiting_gang_is_that_of_its_last_skipped_retry(monkeypatch):

@@ -21,9 +21,8 @@ class Cluster:
 
     def __init__(self) -> None:
         config = default_config()
-        self.core = Scheduler(
-            config.profiles, default_registry(), settings=Settings(idle=True), feature_gates=config.gates
-        )
+        settings = Settings(idle=True, slot_counts=False)  # the memo watches only the trees that slots do not follow
+        self.core = Scheduler(config.profiles, default_registry(), settings=settings, feature_gates=config.gates)
         self.host = Host(self.core)
         for name, running in (("half", 1), ("full", 2)):
             self.core.add(node(name, pods=3))
