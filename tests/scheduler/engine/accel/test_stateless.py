@@ -54,6 +54,17 @@ def test_pods_share_answers_although_they_differ_in_a_field_that_the_plugin_neve
     assert calls_for_five_jobs(Counted()) == 20 + 20 + 3
 
 
+def test_a_budget_that_follows_its_pods_empties_no_cache():
+    plugin = Counted()
+    engine = engine_with(plugin, nodes=20)
+    spec = {"selector": {"matchLabels": {"app": "web"}}, "minAvailable": 1}
+    engine.apply({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}, "spec": spec})
+    for at in range(5):
+        engine.apply(make_pod(f"p{at}").label("app", "web").requests(gpu=1).obj())
+        engine.run()
+    assert len(plugin.asked) == 20 + 20 + 3
+
+
 def test_pods_share_answers_if_their_specs_differ_but_not_in_the_requests():
     plugin = Counted()
     engine = engine_with(plugin, nodes=20)
