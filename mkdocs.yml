@@ -102,4 +102,6 @@ nav:
   - SECURITY.md
   - CHANGELOG.md
 - Contribute: [CONTRIBUTING.md, docs/contribute/design.md, docs/contribute/accelerators.md, docs/contribute/testing.md]
-not_in_nav: "README.md"     # of each source folder
+not_in_nav: |               # the README of each source folder, and the steps that the changelog links to
+  README.md
+  UPGRADING.md
