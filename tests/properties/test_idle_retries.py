@@ -17,8 +17,8 @@ from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched.replay.playing.player import Player
 from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from tests.budget import first, steps
+from tests.opened_traces import open_trace
 from tests.scheduler.replay.traces import add, delete, group, node, pod, update, write
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "philly-10-days.csv.gz"

@@ -9,8 +9,8 @@ import yaml
 from gangsched import GangschedError
 from gangsched.manifests import read_files
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from gangsched.traces.lists.job_list import JobList
+from tests.opened_traces import open_trace
 
 TYPE = {"kind": "Pod", "apiVersion": "v1"}
 WRITERS = [json.dumps, lambda value: json.dumps(value, indent=2), lambda value: yaml.dump(value, sort_keys=False)]

@@ -10,9 +10,9 @@ from gangsched.api import Engine
 from gangsched.replay.playing.player import Player
 from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from gangsched_framework.queue_state import QueueState
 from gangsched_queue.scheduling_queue import SchedulingQueue
+from tests.opened_traces import open_trace
 
 FIRST_PENALTIES = 5
 """Attempts until the penalty of 10 s is reached: at 0, 2, 5, 10 and 19 s; from then on a tree sleeps."""

@@ -16,8 +16,8 @@ from gangsched.replay.playing.decision_log import OutcomeLog
 from gangsched.replay.playing.player import Player
 from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from tests.budget import examples, first
+from tests.opened_traces import open_trace
 from tests.scheduler.replay.traces import add, composite, delete, group, pod, update, write
 
 

@@ -15,8 +15,9 @@ import pytest
 
 from gangsched.manifests import InputError
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import Format, open_trace
+from gangsched.traces.formats import Format
 from gangsched_framework.errors import GangschedError
+from tests.opened_traces import open_trace
 from tests.scheduler.replay.play import play
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update, write
 

@@ -9,9 +9,9 @@ from pathlib import Path
 import pandas as pd
 
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.gpus import GPU
+from tests.opened_traces import open_trace
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 TRACE = EXAMPLES / "training-and-inference.jsonl.gz"

@@ -4,9 +4,9 @@ import pytest
 
 from gangsched import replay_trace
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from gangsched.traces.tables.variation import Variation
 from gangsched_framework.durations import DURATION, SECOND
+from tests.opened_traces import open_trace
 from tests.scheduler.replay.traces import HEADER, add, composite, delete, group, node, pod, update
 from tests.scheduler.why.manifests import job, with_meta
 

@@ -9,8 +9,6 @@ from pathlib import Path
 import pytest
 
 from gangsched import GangschedError, compare, engine_at, replay_trace, sweep
-from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 
 NAMESPACE = {"apiVersion": "v1", "kind": "Namespace"}
 EVENTS = [{"gangsched_trace": 1}, *({"t": t, "add": NAMESPACE | {"metadata": {"name": f"n{t}"}}} for t in range(2000))]
@@ -44,10 +42,10 @@ CALLS = {
     "until": lambda: replay_trace("events.jsonl", "1x8gpu", until=1),
     "engine_at": lambda: engine_at("events.jsonl", 1, "1x8gpu"),
     "compare": lambda: compare("events.jsonl", by="queue", until=1, **TWO_RUNS),
-    "open_trace": lambda: open_trace(Complaints("jobs.csv")).jobs(),
+    "table": lambda: replay_trace("jobs.csv", "1x8gpu"),
 }
 FAILING_CALLS = {
-    "header": lambda: open_trace(Complaints("prose.csv")),
+    "header": lambda: replay_trace("prose.csv", "1x8gpu"),
     "row": lambda: replay_trace("bad.csv", "1x8gpu"),
     "nodes": lambda: replay_trace("jobs.csv", "nodes.txt"),
     "outages": lambda: replay_trace("jobs.csv", "1x8gpu", failures="prose.csv"),

@@ -5,8 +5,8 @@ import pytest
 from gangsched import GangschedError, compare, replay_trace, sweep
 from gangsched.traces.cluster.initial import cluster_nodes
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from gangsched_framework.gpus import GPU, GPU_MODEL
+from tests.opened_traces import open_trace
 
 
 def job(**fields):

@@ -120,11 +120,11 @@ def test_a_replay_follows_the_hypernodes_of_its_trace(tmp_path):
     }
 
 
-def test_a_file_of_nodes_may_still_hold_hypernodes():
-    result = gangsched(
-        "run", "--nodes", str(ROOT / "examples/racks/cluster.yaml"), "-f", "-", stdin=json.dumps(vcjob(1))
-    )
-    assert (result.exit_code, "--nodes skips HyperNode" in result.stderr) == (0, True)
+def test_hypernodes_belong_among_the_manifests_and_not_in_a_file_of_nodes():
+    cluster = str(ROOT / "examples/racks/cluster.yaml")
+    refused = gangsched("run", "--nodes", cluster, "-f", "-", stdin=json.dumps(vcjob(1)))
+    assert (refused.exit_code, "put it among the manifests" in refused.stderr) == (2, True)
+    assert gangsched("run", "-f", cluster, "-f", "-", stdin=json.dumps(vcjob(1))).exit_code == 0
 
 
 def test_a_train_job_has_the_topology_of_its_runtime():

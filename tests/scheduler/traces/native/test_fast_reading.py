@@ -9,8 +9,8 @@ from attrs import asdict
 from gangsched import GangschedError, replay_trace
 from gangsched.manifests import Decoder
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from gangsched.traces.native.siblings import Siblings
+from tests.opened_traces import open_trace
 from tests.scheduler.replay.traces import HEADER, add, delete, node, pod, update, write
 from tests.scheduler.why.manifests import job, with_meta
 

@@ -12,9 +12,9 @@ from attrs import evolve
 
 from gangsched import GangschedError, replay_trace
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
 from gangsched.traces.tables.files import json_records
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
+from tests.opened_traces import open_trace
 from tests.scheduler.replay.traces import add, composite, delete, group, node, pod, update
 from tests.scheduler.why.manifests import job, with_meta
 

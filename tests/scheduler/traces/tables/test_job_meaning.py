@@ -6,7 +6,7 @@ import pytest
 
 from gangsched import GangschedError, compare, replay_trace
 from gangsched.traces.complaints import Complaints
-from gangsched.traces.formats import open_trace
+from tests.opened_traces import open_trace
 
 POLICIES = ["kube", "volcano", "fifo", "easy", "drf"]
 

@@ -11,10 +11,10 @@ from gangsched.manifests import InputError
 from gangsched.traces.cluster.nodes import nodes_of
 from gangsched.traces.complaints import Complaints
 from gangsched.traces.events import TraceEvent
-from gangsched.traces.formats import open_trace
 from gangsched.traces.tables.gangs import pieces
 from gangsched.traces.tables.layouts import PHILLY_HEADER as HEADER
 from gangsched_framework.objects import Pod, PodGroup
+from tests.opened_traces import open_trace
 from tests.scheduler.replay.play import SECOND, moments, play
 
 
