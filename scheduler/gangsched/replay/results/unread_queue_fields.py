@@ -37,7 +37,11 @@ def stated_in_vain(unread: Iterable[str], queues: Mapping[str, Queue]) -> Unread
 
 
 def unread_differences(runs: Sequence[UnreadFields]) -> Iterator[str]:
-    """Yield a sentence for each field in which some runs differ, although none of those runs reads it."""
+    """Yield a sentence for each field in which some runs differ, although none of those runs reads it.
+
+    So a baseline that ignores the weights, as ``fifo`` does beside ``drf``, is not listed. A run folder of 1.14.0 or
+    earlier has no such notes, and is not checked.
+    """
     for attribute, policy in _READING_POLICY.items():
         stated = [run[attribute] for run in runs if attribute in run]
         names = sorted({name for values in stated for name in values})
