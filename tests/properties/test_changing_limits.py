@@ -13,8 +13,8 @@ from gangsched import Engine, make_composite_pod_group, make_node, make_pod, mak
 from gangsched_framework.durations import SECOND
 from gangsched_plugins.queue_sort.hdrf import HDRF
 from gangsched_plugins.queue_sort.proportion import Proportion
-from gangsched_queue.on_release.lazy_lane_tree import LazyLaneTree
-from gangsched_queue.on_release.queue_order import QueueOrder
+from gangsched_queue.fair.lazy_lane_tree import LazyLaneTree
+from gangsched_queue.fair.queue_order import QueueOrder
 from tests.pool_manifests import pool
 from tests.properties.test_vain_preemptors import RANKED, chosen_seeds, in_queue
 

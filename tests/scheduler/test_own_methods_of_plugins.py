@@ -66,7 +66,7 @@ def with_helper(name, **more):
 
 
 @pytest.mark.parametrize(
-    "name", ["refuses", "overused", "settle", "branch", "key_in_branch", "never_fits", "popped", "clears", "rests_on"]
+    "name", ["refuses", "overused", "settle", "branch", "never_fits", "popped", "clears", "rests_on"]
 )
 def test_a_filter_may_have_a_helper_of_this_name(name):
     timer = PluginTimer()

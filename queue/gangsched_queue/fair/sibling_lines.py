@@ -1,7 +1,7 @@
 """Keeps the waiting pods of one controller in order, without sorting them all again whenever their share changes.
 
 Under DRF, these *siblings* sort by what they hold together, so each binding changes all their keys. But a store pops
-only the first job of a lane or class, which is here called a *bucket*. So the siblings in one bucket form a *line*, and
+only the first job of a lane, which is here called a *bucket*. So the siblings in one bucket form a *line*, and
 only the first of a line needs its true key. The others are stored as if their share were infinite, which keeps their
 order among themselves.
 

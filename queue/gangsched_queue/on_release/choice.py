@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from gangsched_framework.backfill import JobShape
 from gangsched_queue.entities import Entity
-from gangsched_queue.on_release.lane_tree import Position
+from gangsched_queue.fair.lane_tree import Position
 
 
 class Reason(Enum):

@@ -7,7 +7,7 @@ from attrs import evolve
 
 from gangsched import Engine, Scheduler, load_config, make_node, make_pod, make_queue
 from gangsched_plugins.default_registry import default_registry
-from gangsched_queue.on_release.queue_order import QueueOrder
+from gangsched_queue.fair.queue_order import QueueOrder
 from tests.call_counts import calls_of
 
 

@@ -9,7 +9,7 @@ import pytest
 from gangsched import Engine, replay_trace
 from gangsched.engine.model.settings import Settings
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
-from gangsched_queue.on_release.lane_tree import PlainLanes
+from gangsched_queue.fair.lane_tree import PlainLanes
 from tests.budget import steps
 from tests.properties.test_idle_retries import Story
 from tests.scheduler.replay.traces import write

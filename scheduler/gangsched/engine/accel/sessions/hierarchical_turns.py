@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from heapq import merge
 from operator import attrgetter
 
-from gangsched.engine.accel.sessions.backlog import Backlog, JobGroup
+from gangsched.engine.accel.sessions.backlog import JobGroup, SessionBacklog
 from gangsched.engine.accel.sessions.node_amounts import NodeAmounts
 from gangsched.engine.volcano.actions.placing import placeable
 from gangsched_framework.volcano import JobInfo, QueueInfo, Session
@@ -20,7 +20,7 @@ from gangsched_framework.volcano.infos import PENDING
 _uid = attrgetter("uid")
 
 
-def order_matters(session: Session, backlog: Backlog) -> bool:
+def order_matters(session: Session, backlog: SessionBacklog) -> bool:
     """False if at most one queue has a job that the running action may serve or must explain."""
     if session.action not in ("enqueue", "allocate", "backfill"):  # an eviction can give other jobs a chance
         return True
@@ -36,7 +36,7 @@ def order_matters(session: Session, backlog: Backlog) -> bool:
 class HierarchicalTurns:
     """Gives each queue the same turns as the plain search would, as long as they can matter. It serves one action."""
 
-    def __init__(self, session: Session, backlog: Backlog, amounts: NodeAmounts, *, stable_order: bool) -> None:
+    def __init__(self, session: Session, backlog: SessionBacklog, amounts: NodeAmounts, *, stable_order: bool) -> None:
         self._session = session
         self._backlog = backlog
         self._amounts = amounts

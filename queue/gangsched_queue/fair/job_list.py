@@ -8,8 +8,8 @@ from collections.abc import Callable
 from gangsched_framework.backfill import WaitingJob, rounded_down
 from gangsched_framework.objects import EntityKey
 from gangsched_framework.state.hierarchy import Forest
+from gangsched_queue.fair.lanes import Entry, Traits
 from gangsched_queue.fair.least_request import missing_of
-from gangsched_queue.on_release.lanes import Entry, Traits
 
 
 class JobList:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable
 
 from gangsched_framework.accounting.account import Branch, Moved
 from gangsched_framework.fair_order import FairOrder, Key
-from gangsched_queue.on_release.lane_tree import Family, LaneTree, Position
+from gangsched_queue.fair.lane_tree import Family, LaneTree, Position
 
 
 class LazyLaneTree(LaneTree):
@@ -19,8 +19,8 @@ class LazyLaneTree(LaneTree):
     The order within each tenant is always right. So a search needs no sort if it can yield only one tenant's lanes.
     """
 
-    def __init__(self, fair: FairOrder) -> None:
-        super().__init__(fair.share_key)
+    def __init__(self, fair: FairOrder, tenant_key: Callable[[str], Key]) -> None:
+        super().__init__(tenant_key)
         self._fair = fair
         self._unsorted: dict[str, None] = {}
         self._branch_of: dict[str, Branch] = {}
