@@ -1,4 +1,9 @@
-"""Keeps track of the pods that come before their group, if the group decides their Workload and their queue."""
+"""Keeps track of the pods that come before their group, if the group decides their Workload and their queue.
+
+Kueue admits a group with the pods that it has so far. If more come while none has a node, the group keeps its pods and
+its age, and waits for admission at its new size. A timeout or a preemption may evict a group before it has its minimum,
+and a warning then says that the eviction deletes its bare pods.
+"""
 
 from __future__ import annotations
 

@@ -78,6 +78,8 @@ def _last_pods(events: Sequence[TraceEvent], jobs: Mapping[int, str], kinds: Wor
 
     Kueue tries its parked Workloads a second after quota is released, so it sees these ends as one. Pods that have one
     duration are left out, because they end in one instant of the replay anyway.
+
+    They return their quota together, when the last one ends. A replay does not otherwise model Kueue's delay.
     """
     runs: defaultdict[str, list[tuple[int, int, int]]] = defaultdict(list)
     for position, event in enumerate(events):

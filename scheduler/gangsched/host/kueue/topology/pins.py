@@ -26,7 +26,10 @@ _INDEX_LABELS = (
 
 
 def pin(pod_set: PodSet, placement: Placement, pods: Iterable[Pod]) -> None:
-    """Give the pods the vacant places, in the order of their ranks. Some may get none."""
+    """Give the pods the vacant places, in the order of their ranks. Some may get none.
+
+    A pod that comes later takes the first assigned domain with room.
+    """
     taken = Counter(pod_set.pins.values())
     vacancies = chain.from_iterable(repeat(leaf, count - taken[leaf]) for leaf, count in placement.leaves.items())
     for pod, leaf in zip(sorted(pods, key=_rank), vacancies, strict=False):

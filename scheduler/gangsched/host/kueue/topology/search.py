@@ -2,6 +2,24 @@
 
 The *room* of a domain is how many of the pods fit in it. The search adds the room up from the leaves, chooses domains
 at the requested level or above, and then goes down again, level by level.
+
+1. At the requested level, take the domain with the least room that holds all pods. For an unconstrained pod set, the
+requested level is the lowest, or the highest if it has slices.
+
+2. If no domain holds all pods, a required topology fails. A preferred one tries each level above, and finally *fills*
+the top domains, which means that it divides the pods among several of them. An unconstrained one fills the domains of
+the requested level.
+
+3. Take the children of all chosen domains together, such as the nodes of two racks, and fill those with the pods.
+Repeat this step down to the leaves.
+
+A required or preferred topology fills whole domains, from the most room down. As soon as one domain could hold the
+remaining pods, it takes the tightest that can. An unconstrained one fills the domains from the least room up. Ties go
+by label value as text, so ``b10`` precedes ``b2``.
+
+With slices, the room counts whole slices, and a tie goes to the domain with space for fewer pods. A leader shares the
+flavors of its workers, and is placed first, in a domain that leaves enough room for them. Workers that do not fit
+beside it go to other domains.
 """
 
 from __future__ import annotations
