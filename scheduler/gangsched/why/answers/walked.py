@@ -27,6 +27,10 @@ def open_steps(case: Case, cause: Cause | None = None) -> list[OpenStep]:
     The steps are read from the statuses in a cluster dump, so the list is empty for plain manifests, which have no
     status. The list is also empty once the simulation has placed pods of the job, because the dumped statuses are then
     out of date.
+
+    These are no open steps: a completed child workload, a replaced pod, a container that is ready again, a failed index
+    of a Job, an unready worker of a RayService, and a pod that is unready because one container has completed. An init
+    container that has run for 5 minutes gives its job the cause ``not-started``.
     """
     given = case.question.as_read
     is_outdated = any(

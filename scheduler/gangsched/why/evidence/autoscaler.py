@@ -1,4 +1,22 @@
-"""Whether a node will come for a waiting job, by what the cluster's own autoscaler has written."""
+"""Whether a node will come for a waiting job, by what the cluster's own autoscaler has written.
+
+This evidence gives each state:
+
+- ``coming``: a ``TriggeredScaleUp`` or ``Nominated`` event; a pool whose target size exceeds its joined and suspended
+  nodes; NodeClaims that are not initialized. The job keeps a cause that nodes cannot fix, such as ``quota``.
+- ``at-limit``: the pool's target is its ``maxSize``; an event names a maximum, a limit of the cluster or a NodePool's
+  limits. ``raise-pool-maximum`` is offered unless the limit is the cluster's.
+- ``failing``: the status is ``Initializing``, or calls the cluster or the pool ``Unhealthy``; ``Backoff`` in the status
+  or in an event; an event that calls a pool not ready; a NodeClaim that is not launched, or not ready after 15 minutes;
+  a ProvisioningRequest with ``Provisioned=False`` or ``Failed=True``.
+- ``no-pool-fits``: ``NotTriggerScaleUp`` or Karpenter's ``FailedScheduling``, for another reason.
+- ``unseen``: the job has no pod that is marked ``Unschedulable``, or those pods fit one by one.
+
+Each pod's newest event counts, unless cluster-autoscaler's status is at least as new. A status that is over 15 minutes
+old is ignored, and so is a scale-up event of that age if there is no status.
+
+A node's pool is inferred from a label whose key contains ``pool`` or ``group``, or else from the start of its name.
+"""
 
 from __future__ import annotations
 

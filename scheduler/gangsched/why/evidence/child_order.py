@@ -1,4 +1,9 @@
-"""Tells when a tree would fare differently under kube-scheduler 1.37, which tries the oldest child first."""
+"""Tells when a tree would fare differently under kube-scheduler 1.37, which tries the oldest child first.
+
+gangsched tries children by name, so the answer names ``childOrder: creation`` if the tree or a child fits in only one
+of these orders. A tree that the model has started is compared on the present nodes, and the comparison evicts nothing.
+``run`` makes it too, unless the user has a plugin of their own.
+"""
 
 from __future__ import annotations
 

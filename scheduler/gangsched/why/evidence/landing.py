@@ -23,6 +23,9 @@ def landing_lines(cluster: Cluster, pods: Sequence[Pod]) -> list[str]:
 
     The list is empty if none of the pods belongs to a scheduler that gangsched simulates, or if the input has no second
     node.
+
+    If a pod occupies a GPU node without needing a GPU, that pod is picked, and its node is compared with one without
+    devices. A pod whose template sets ``nodeName`` is not compared.
     """
     view = cluster.view
     scheduled = [pod for pod in pods if _was_scheduled(cluster, pod)]

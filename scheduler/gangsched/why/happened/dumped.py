@@ -1,4 +1,19 @@
-"""Tells what happened to a workload or a pod of a dump."""
+"""Tells what happened to a workload or a pod of a dump.
+
+A pod that no longer exists gets the uncertain cause ``drain`` or ``lost-node`` if all of these are true:
+
+- A ``Scheduled`` or ``Killing`` event names the pod's node, and that node was cordoned or no longer exists.
+- No event says that the pod's own controller deleted it. The job reached no deadline, and Kueue did not evict it.
+- The job failed, or created a pod, within 10 minutes of the loss. If the time is unknown, the job's status must count a
+  failure.
+
+If a container exits within 2 minutes of another loss, such as a preemption, that other loss is blamed. A failure is
+never blamed on a loss over 10 minutes earlier. The answer names the kind's failure rule if that rule predicts what the
+cluster shows, and its ``actions`` quote the controller's last two restarts or stops.
+
+The advice tries retry limits up to 10 higher, but no retries if the pod's own program or limits ended the pod. It gives
+a protecting priority only if the preemptor is in the input.
+"""
 
 from __future__ import annotations
 

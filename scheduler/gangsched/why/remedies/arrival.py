@@ -1,6 +1,10 @@
 """Applies a remedy in the order that a real cluster would see.
 
 There, other jobs can take the new room before the job's new pods exist.
+
+For a job of a real cluster, other jobs of the same priority go first. If its pods are created after the change, all
+other waiting jobs go before them. If it is submitted again, it becomes the youngest job, and Kueue or Volcano must
+admit it again. The pods of an edited template get the old pods' place in Volcano's or Kueue's queue.
 """
 
 from __future__ import annotations

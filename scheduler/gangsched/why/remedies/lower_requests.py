@@ -28,7 +28,10 @@ _PERCENT_IF_BUSY = 10
 
 
 def lower_requests(cluster: Cluster, finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Lower the requests of the pods that do not fit, as little as the free room asks for. Their limits stay."""
+    """Lower the requests of the pods that do not fit, as little as the free room asks for. Their limits stay.
+
+    If another role has a larger container of the same name, that is lowered too, unless it would lose more than 25 %.
+    """
     if not finding.left or not cluster.nodes.infos:
         return
     pod = finding.left[0]
