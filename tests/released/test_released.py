@@ -79,7 +79,7 @@ def run_program(case, monkeypatch):
         *("1.3.0/later-waits", "1.3.0/plugins", "1.3.0/sweep-cache", "1.4.0/job-order", "1.4.0/sweep-cache"),
         *("1.5.0/sweep-cache", "1.6.0/sweep-cache", "1.7.0/sweep-cache", "1.8.0/sweep-cache", "1.9.0/sweep-cache"),
         *("1.10.0/sweep-cache", "1.11.0/sweep-cache", "1.12.0/sweep-cache", "1.13.0/sweep-cache"),
-        *("1.14.0/sweep-cache", "1.14.0/builder-link"),
+        *("1.14.0/sweep-cache", "1.14.0/builder-link", "2.0.0/sweep-cache", "2.0.0/builder-link"),
     ]
 )
 @cases_with("python")
@@ -143,6 +143,9 @@ def test_the_workloads_of_a_checkpoint_can_be_applied_again_and_scaled(file):
         engine.apply(nodes(0, 0, 24))
         engine.run_until(engine.now + 20 * 10**9)
     assert same.bindings == untouched.bindings
-    assert len(scaled.bindings) >= len(untouched.bindings)
+    if file == HERE / "2.0.0/checkpoints/stored/Kueue.json.gz":  # each job now needs 12 GPUs of a quota of 8
+        assert (len(scaled.cluster.pods), scaled.bindings) == (6, {})
+    else:
+        assert len(scaled.bindings) >= len(untouched.bindings)
     if any(each["kind"] in ("PodCliqueSet", "DynamoGraphDeployment") for each in manifests):
         assert len(untouched.bindings) < len(scaled.bindings) == len(scaled.cluster.pods)
