@@ -1,0 +1,63 @@
+"""A row above a table's header is refused with its line, while titles and preambles are skipped."""
+
+import pytest
+
+from gangsched import GangschedError, replay_trace
+
+JOBS = "name,submit,duration,gpus\ntrain,0,100,8\ntune,10,100,8\n"
+NODES = "NODELIST|CPUS|MEMORY|GRES|PARTITION\nc1|8|64000|gpu:8|main\nc2|8|64000|gpu:8|main\n"
+
+
+@pytest.fixture
+def replay(tmp_path):
+    def run(jobs=JOBS, nodes=NODES, **options):
+        (tmp_path / "jobs.csv").write_text(jobs)
+        (tmp_path / "nodes.txt").write_text(nodes)
+        return replay_trace(tmp_path / "jobs.csv", tmp_path / "nodes.txt", **options)
+
+    return run
+
+
+def names(result):
+    return [job["name"] for job in result.jobs]
+
+
+@pytest.mark.parametrize("name", ["eval", "1st-try"])
+def test_a_job_above_the_header_is_refused_and_counts_once_the_header_is_moved(replay, name):
+    header, rows = JOBS.split("\n", 1)
+    with pytest.raises(GangschedError, match=r"jobs\.csv:2: found a row above the header; move line 3 to the top"):
+        replay(f"Jobs of March 2026\n{name},20,100,8\n{JOBS}")
+    assert names(replay(f"{header}\n{name},20,100,8\n{rows}")) == ["train", "tune", name]
+
+
+def test_a_header_in_the_last_line_is_refused(replay):
+    with pytest.raises(GangschedError, match=r"jobs\.csv:1: found a row above the header; move line 3 "):
+        replay("0,100,8\n10,100,8\nsubmit,duration,gpus\n")
+
+
+@pytest.mark.parametrize("lenient", [False, True])
+def test_a_node_above_the_header_is_refused(replay, lenient):
+    with pytest.raises(GangschedError, match=r"nodes\.txt:1: found a row above the header; move line 2 "):
+        replay(nodes=f"A1|8|64000|(null)|main\n{NODES}", lenient=lenient)
+
+
+def test_a_title_with_the_form_of_a_row_is_refused_until_it_is_deleted_or_skipped(replay):
+    table = "submit,duration,gpus\n0,100,8\n"
+    with pytest.raises(GangschedError, match="delete this line if it is a title"):
+        replay(f"0,1,2\n{table}")
+    assert len(replay(table).jobs) == len(replay(f"0,1,2\n{table}", lenient=True).jobs) == 1
+
+
+@pytest.mark.parametrize(
+    "title",
+    [
+        "Jobs of March 2026,,,",
+        "Exported,2026-03-01,,",
+        "Total,10,200,16",
+        "Average,5,100,8",
+        "# a,0,100,8",
+        "Year,2026",
+    ],
+)
+def test_a_title_or_a_summary_above_the_header_is_skipped(replay, title):
+    assert names(replay(f"{title}\n{JOBS},,,\n")) == ["train", "tune"]
