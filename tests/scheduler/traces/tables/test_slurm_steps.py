@@ -1,0 +1,43 @@
+"""A job step is no job, even after a spreadsheet has taken its id for a number."""
+
+import pytest
+
+from gangsched import replay_trace
+
+
+def jobs(tmp_path, column, *rows):
+    """The names of the jobs in a log whose rows are ``ID|VALUE``, with that value in the column."""
+    lines = [f"JobID|{column}|Submit|ElapsedRaw|AllocTRES", *(f"{row}|2026-03-01T10:00:00|60|cpu=1" for row in rows)]
+    path = tmp_path / "jobs.txt"
+    path.write_text("\n".join(lines))
+    return [job["name"] for job in replay_trace(path, "1x8gpu").jobs]
+
+
+@pytest.mark.parametrize(("column", "value"), [("User", "ann"), ("Partition", "gpu"), ("ReqTRES", "cpu=1")])
+def test_a_row_that_repeats_an_id_without_the_jobs_columns_is_a_step(tmp_path, column, value):
+    assert jobs(tmp_path, column, f"701|{value}", "701.batch|", "701|", f"702|{value}", "702|") == ["701", "702"]
+
+
+def test_a_step_may_be_sorted_above_its_job(tmp_path):
+    assert jobs(tmp_path, "User", "701|", "701|ann") == ["701"]
+
+
+def test_a_step_may_have_a_decimal_comma(tmp_path):
+    assert jobs(tmp_path, "User", "701|ann", "701,0|", "701,1|") == ["701"]
+
+
+@pytest.mark.parametrize("user", ["ann", ""])
+def test_a_requeued_job_keeps_both_runs(tmp_path, user):
+    assert jobs(tmp_path, "User", f"701|{user}", f"701|{user}") == ["701", "701"]
+
+
+def test_a_step_belongs_to_a_job_of_its_own_cluster(tmp_path):
+    assert jobs(tmp_path, "Cluster|User", "701|east|ann", "701|west|") == ["701", "701"]
+
+
+def test_a_later_row_settles_the_order_of_dates_in_a_log_with_blanked_users(tmp_path):
+    path = tmp_path / "jobs.txt"
+    path.write_text(
+        "JobID|User|Submit|ElapsedRaw|AllocTRES\n1||12/03/2026 10:00|60|cpu=1\n2||13/03/2026 10:00|60|cpu=1"
+    )
+    assert [job["created"] for job in replay_trace(path, "1x8gpu").jobs] == [0, 86_400]
