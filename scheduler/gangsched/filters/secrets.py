@@ -1,7 +1,7 @@
 """Guesses from a key or a text whether it may hold a secret, and cuts logs out of messages.
 
 ``without_credentials`` is the one filter. A message keeps the rest of its text; any other value that it would change is
-dropped whole.
+dropped whole. Only a name or an ID that gangsched reads is spared its guesses, in ``reveals_credentials``.
 """
 
 from __future__ import annotations
@@ -33,6 +33,13 @@ _PLAIN_ITEM = r"(?:[\w.+%-]|(?<=\d):(?=\d))*"
 _PLAIN = re.compile(rf"{_PLAIN_ITEM}(?:/{_PLAIN_ITEM})?")
 """A name, ``namespace/name``, a number or a time."""
 
+_LABEL = re.compile(r"(?:[a-z0-9.-]++/)?[\w.-]{0,63}")
+"""The key or the value of a label."""
+_IDENTIFIER = re.compile(
+    r"(?!https?://)[\w./:+-]++(?:@sha\d+:[0-9a-f]+)?"  # a name, a path, a time, an image or a machine's ID
+    r"|(?:[\w.-]++=\d++,?)+"  # counts by name, as in gangsched.dev/needs
+)
+
 _LONGEST_SETTING = 253
 _NO_SETTING = re.compile(
     r"\n|://|^\s*[{\[]"  # a script, a URL or JSON
@@ -61,13 +68,14 @@ _KNOWN_TOKEN = re.compile(
     r"|sk-(?=[\w-]{0,40}(?:[A-Z]|[a-z\d]{16}))"  # not a name such as sk-learn-training-run
     r"|npm_|pypi-Ag|nvapi-|dckr_pat_|hv[sb]\.|SG\.)[\w.-]{16,}"
 )
+_WEBHOOK_OF_CHAT = re.compile(r'(\bhooks\.[\w.-]{1,63}/|/api/webhooks/)[^\s"]+')
 _CREDENTIALS_IN_TEXT = (
     _KNOWN_TOKEN,
     re.compile(r"()-----BEGIN [A-Z ]*PRIVATE KEY.*", re.DOTALL),
     re.compile(r"(://)[^\s/]+(?=@)"),  # the user and password of a URL
     re.compile(r"""(^|[\s"'=]|//)[\w.-]++:(?!//)[^\s"]{1,200}(?=@(?!sha\d+:))"""),  # the same without a scheme
     re.compile(r"([?&][\w-]*(?:sig|signature|key|code|auth)=)[^\s&\"]+", re.IGNORECASE),  # a signed URL
-    re.compile(r'(\bhooks\.[\w.-]{1,63}/|/api/webhooks/)[^\s"]+'),  # the URL of a chat's webhook
+    _WEBHOOK_OF_CHAT,
     re.compile(r"""(\bBearer |Authorization\W{1,6}(?:Basic|Token|ApiKey) )[^\s,"']+""", re.IGNORECASE),
     re.compile(r'(\bCookie: )[^"\n]+'),
     re.compile(r"((?:^|\s)(?:-u|--user)[ =][^\s:]+:|(?:^|\s)-p ?(?![/\s]))\S+"),  # the options of curl and of logins
@@ -117,6 +125,24 @@ def is_setting(text: str) -> bool:
 def has_token_format(text: str) -> bool:
     """Whether the text has the form of a well-known service's token, and is no name such as ``hf_hub_cache_folder``."""
     return bool(_KNOWN_TOKEN.search(text)) and any(map(str.isupper, text[4:]))
+
+
+def has_label_form(text: str) -> bool:
+    return bool(_LABEL.fullmatch(text))
+
+
+@lru_cache(maxsize=4096)
+def reveals_credentials(text: str) -> bool:
+    """Whether a text that a scheduler may read has a credential.
+
+    A label or an ID often looks random, as a commit's hash does, or like a named secret, as the image ``token:1.2``
+    does. So in a text of such a form, only a well-known kind of token counts.
+    """
+    if has_label_form(text):
+        return has_token_format(text)
+    if _IDENTIFIER.fullmatch(text):
+        return has_token_format(text) or bool(_WEBHOOK_OF_CHAT.search(text))
+    return has_credentials(text)
 
 
 def has_credentials(text: str) -> bool:

@@ -1,5 +1,9 @@
-"""A secret in any field that decides nothing reaches no file or link that people share. All values are made up."""
+"""No file or link that people share holds a secret, apart from what SECURITY.md names. All values are made up.
 
+A field that decides nothing loses any secret. A field that stays loses each credential that its form gives away.
+"""
+
+import csv
 import json
 import re
 from copy import deepcopy
@@ -12,13 +16,15 @@ from gangsched.builder.exchange import export, import_sources
 from gangsched.builder.scenario import expand
 from gangsched.config.plugin_texts import texts_in_plugins
 from gangsched.filters.redact import _types, redacted
+from gangsched.live.client.resources import AUTOSCALER_STATUS, SNAPSHOT
 from gangsched.live.recording.record import Recorder
 from gangsched.manifests.reading.kinds import _by_api
 from gangsched.manifests.reading.sources import source_of
 from gangsched.manifests.workloads.built_in import BUILT_IN
 from tests.scheduler.cli.command import gangsched
 from tests.scheduler.live.scripted import changed, stored
-from tests.scheduler.live.test_wanted_fields import FIELDS, workloads
+from tests.scheduler.live.test_wanted_fields import FIELDS, with_markers, workloads
+from tests.scheduler.why.autoscaler_records import status
 from tests.scheduler.why.manifests import job, node, obj, pod, template, with_meta
 
 SECRET = "madeup"
@@ -186,6 +192,113 @@ def test_a_recording_holds_no_secret(cluster):
     assert (recorder.events, secrets_in(Path("r.jsonl").read_text())) == (len(recorded), [])
 
 
+# --- credentials in the fields that stay ------------------------------------------------------------------------------
+
+CREDENTIALS = {
+    "signed URL": f"https://data.example.com/a.csv?sig={SECRET}",
+    "login": f"s3://ann:{SECRET}@bucket",
+    "option": f"db --password={SECRET}",
+    "token with a label's form": f"hf_{SECRET}AbCdEfGhIjKlMnOp",
+}
+credentials = pytest.mark.parametrize("credential", CREDENTIALS.values(), ids=CREDENTIALS)
+
+
+def in_every_text(value, credential):
+    """A copy of a part of a manifest in which each text is the credential."""
+    if isinstance(value, dict):
+        return {name: in_every_text(each, credential) for name, each in value.items()}
+    if isinstance(value, list):
+        return [in_every_text(each, credential) for each in value]
+    return credential if isinstance(value, str) else value
+
+
+def in_every_wanted_field(keep, credential):
+    """An object with the credential in each field of a type of wanted_fields.txt, as a key and as a text."""
+    if not hasattr(keep, "args"):  # the field is kept whole, or is a map such as annotations
+        return {"a": [credential], credential: 1, "gangsched.dev/job-name": credential}
+    fields = keep.args[0]
+    if not isinstance(fields, dict):
+        return {credential: in_every_wanted_field(fields, credential)}
+    return {name: in_every_wanted_field(inner, credential) for name, inner in fields.items()}
+
+
+def own_kind(kind, credential):
+    """A user's kind with the credential under each name that makes a filter keep a field."""
+    names = "labels testLabels sourceSelector tolerations taints matchExpressions image name quality message managedBy"
+    fields = dict.fromkeys(names.split(), credential)
+    worker = template(1, meta={"labels": fields}, nodeSelector=fields)
+    nested = {name: {"a": credential, credential: "a", "b": [fields]} for name in fields}
+    spec = {**fields, "nested": nested, "worker": worker, "annotations": {credential: "1"}, credential: 1}
+    state = {"phase": credential, "conditions": [fields], "terminated": {"reason": credential}}
+    return obj("example.com/v1", kind, "film", {"labels": fields}, spec=spec, status=state)
+
+
+@credentials
+def test_a_dump_holds_no_credential_in_any_text_of_any_kind(serve, credential):
+    Path("render.py").write_text(PLUGIN)
+    manifests = [own_kind("Render", credential), own_kind("Budget", credential)]
+    for resource in SNAPSHOT:
+        head = {"apiVersion": resource.api_versions[0], "kind": resource.kind}
+        of_api = in_every_text(with_markers(resource), credential)
+        wanted = in_every_wanted_field(_types()[f"{resource.group}/{resource.kind}"], credential)
+        for name, fields in (("of-api", of_api), ("wanted", wanted)):
+            identity = {"name": f"{name}-{len(manifests)}", "namespace": "default", "uid": f"uid-{len(manifests)}"}
+            manifests.append(fields | head | {"metadata": fields["metadata"] | identity})
+            if resource.kind == "Event":
+                manifests[-1] |= {"type": "Warning", "involvedObject": {"kind": "Node", "name": credential}}
+    client = serve(*manifests)
+    lists = client.fallback
+    backoff = status(0, 1, 4, name=credential, status="Backoff", backoffInfo={"errorMessage": credential})
+
+    def answer(request):
+        if request.path == AUTOSCALER_STATUS:
+            return backoff
+        request.path = re.sub("(?<=topolog|capacit)ies$", "ys", request.path)  # serve knows only regular plurals
+        return lists(request)
+
+    client.fallback = answer
+
+    dumped = gangsched("dump", "--context", "prod", *RENDER)
+
+    assert (dumped.exit_code, secrets_in(dumped.stdout, dumped.stderr)) == (0, [])
+    kinds = {each["kind"] for each in json.loads(dumped.stdout)["items"]}
+    assert kinds == {"Snapshot", "ConfigMap", *(each["kind"] for each in manifests)}
+
+
+def with_credential(value, credential):
+    """A copy of a valid manifest with the credential in each image, and in labels and annotations that stay."""
+    if isinstance(value, list):
+        return [with_credential(each, credential) for each in value]
+    if not isinstance(value, dict):
+        return value
+    copy = {name: credential if name == "image" else with_credential(each, credential) for name, each in value.items()}
+    if "metadata" in copy:
+        copy["metadata"]["labels"] = {"source": credential} | copy["metadata"].get("labels", {})
+        copy["metadata"]["annotations"] = {"kueue.x-k8s.io/workload": credential}
+    return copy
+
+
+@credentials
+def test_a_recording_holds_no_credential_and_replays(tmp_path, credential):
+    machine = node("n") | {"spec": {"providerID": credential}}
+    selecting = pod("p", 1, nodeSelector={"source": credential})
+    path, told = tmp_path / "r.jsonl", []
+    recorder = Recorder(path, "test", CREATED, told.append)
+    for each in with_credential([machine, selecting, job("j")], credential):
+        recorder.write(changed(redacted(stored(each))), 0)
+    recorder.close()
+    assert (recorder.events, told, secrets_in(path.read_text())) == (3, [], [])
+    replayed = gangsched("replay", str(path), "--out", str(tmp_path / "run"))
+    assert replayed.exit_code == 0, replayed.stderr
+    (row,) = csv.DictReader((tmp_path / "run" / "pods.csv").read_text().splitlines())
+    assert row["node"] == "n"  # its selector still matches
+
+
+def test_a_link_holds_no_credential():
+    manifests = with_credential([node("n"), pod("p"), job("j")], CREDENTIALS["token with a label's form"])
+    assert secrets_in(json.dumps(imported(*manifests)["rows"])) == []
+
+
 # --- reports and run folders, whose input is not filtered -------------------------------------------------------------
 
 
@@ -194,6 +307,7 @@ def test_a_report_and_a_run_folder_hold_no_secret(tmp_path, monkeypatch):
     Path("render.py").write_text(PLUGIN)
     timed = {"annotations": {"gangsched.dev/duration": "60s"}}
     jobs = [with_meta(each, **timed) for each in (pod("p", 1), job("j", each=template(1)), job("too-wide", 3))]
+    jobs[0]["spec"]["containers"][0]["image"] = CREDENTIALS["login"]
     film = render()
     film["metadata"]["annotations"] |= timed["annotations"]
     events = [{"t": 0, "add": each} for each in (*with_secrets([node("n"), *jobs]), film)]
@@ -204,3 +318,35 @@ def test_a_report_and_a_run_folder_hold_no_secret(tmp_path, monkeypatch):
     assert {"report.html", "run.json", "pods.csv", "groups.csv"} <= set(texts)
     assert "film" in texts["pods.csv"]
     assert secrets_in(*texts.values()) == []
+
+
+FREE_TEXT_OF_SACCT = "SubmitLine Comment AdminComment SystemComment Extra WorkDir StdIn StdOut StdErr Container"
+
+
+def sacct_export(columns):
+    header = "|".join(["JobID", "JobName", "User", "Submit", "Elapsed", "AllocTRES", *columns])
+    row = "|".join(["7", "train", "ann", CREATED, "01:00:00", "gres/gpu=8", *(f"{SECRET}-{name}" for name in columns)])
+    Path("jobs.txt").write_text(f"{header}\n{row}\n")
+
+
+def run_folder_of_sacct(*options):
+    outputs = ("--out", "out/run", "--report", "out/report.html")
+    result = gangsched("replay", "jobs.txt", "--nodes", "1x8gpu", *outputs, *options)
+    assert result.exit_code == 0, result.stderr
+    return " ".join(file.read_text(encoding="utf-8") for file in Path("out").rglob("*.*"))
+
+
+@pytest.mark.parametrize("spelling", [str, str.lower])
+def test_a_run_folder_holds_no_free_text_of_sacct_but_the_names(tmp_path, monkeypatch, spelling):
+    monkeypatch.chdir(tmp_path)
+    sacct_export(spelling(FREE_TEXT_OF_SACCT).split())
+    text = run_folder_of_sacct()
+    assert secrets_in(text) == []
+    assert "train,ann" in text
+
+
+def test_free_text_of_sacct_is_kept_if_its_column_is_renamed_or_given_to_a_field(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    sacct_export(["Project", "WorkDir", "SubmitLine"])
+    text = run_folder_of_sacct("--columns", "name=WorkDir")
+    assert secrets_in(text) == [f"{SECRET}-Project", f"{SECRET}-WorkDir"]
