@@ -89,8 +89,9 @@ class KeepsToPlacement(Plugin, Protocol):
 
     - An answer depends only on the group, the progress and the nodes of the placement.
     - From the group it reads only ``required``, the topology constraint, the shape of the tree, the number of scheduled
-      pods and the requests of waiting pods. It reads no names, labels or annotations.
-    - A scorer implements ``PodsPlacementScorePlugin``, and normalises from the scores alone.
+      pods and the requests of waiting pods. It reads no names, labels or annotations, and not the clock.
+    - A scorer implements ``PodsPlacementScorePlugin``, whose ``score_pods(group, placement, pods)`` gives the same
+      score without the pods' nodes. It normalises from the scores alone.
     - A PlacementFeasible plugin ignores the pods on nodes. Placing one more child never changes whether it stops the
       group.
     """

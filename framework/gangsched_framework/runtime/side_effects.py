@@ -1,4 +1,10 @@
-"""Keeps what a user's plugin does during a call from corrupting the cluster's state."""
+"""Keeps what a user's plugin does during a call from corrupting the cluster's state.
+
+The engine undoes changes that a call leaves in the snapshot, or makes to requests or capacity. It ignores a placement's
+nodes outside its parent's, changes to ``node.pods`` or ``forest.pods(key)``, and a rollback of its own work. It only
+warns of a misspelt method, an event that is never sent, placements that come with ``skip()``, and changed labels or
+annotations.
+"""
 
 from __future__ import annotations
 
