@@ -59,7 +59,7 @@ def test_compare_names_a_shared_cause_without_cutting_a_label(tmp_path, monkeypa
 
 
 @pytest.mark.parametrize(
-    ("word", "last_column"), [("--list", "ABOUT"), ("GangScheduling/20Nodes_10x3", "ORACLE RATIO")]
+    ("word", "last_column"), [("--list", "ABOUT"), ("GangScheduling/20Nodes_10x3", "SPEED-UP FROM CACHING")]
 )
 def test_bench_fits(word, last_column, monkeypatch):
     assert last_column in on_80_columns(monkeypatch, "bench", word, "--rounds", 1)
