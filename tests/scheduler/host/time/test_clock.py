@@ -220,7 +220,7 @@ def test_work_keeps_its_speed_when_its_node_is_deleted(of):
 
 
 def test_a_group_that_arrives_late_starts_no_clock_that_is_off():
-    engine = loaded(*NODES)
+    engine = loaded(*NODES, finish_by_duration=False)
     engine.apply(member("p"), group(minimum=1))
     assert ends(at(engine, 200)) == {"p": None}
 

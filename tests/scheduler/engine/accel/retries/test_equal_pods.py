@@ -126,10 +126,11 @@ def test_plain_manifests_wait_as_one_whatever_their_names(monkeypatch):
 class Embedder:
     """Changes an engine at random, reads it in each way, and now and then goes on with a copy."""
 
-    def __init__(self, seed, folder, *, idle):
+    def __init__(self, seed, folder, *, idle, finish_by_duration):
         self.rng, self.file, self.log, self.seen = Random(seed), folder / "saved", OutcomeLog(io.StringIO()), []
         self.pods = Pods(self.rng)
-        self.follow(Engine(idle=idle, **SETUPS[seed % 4]))
+        self.has_estimates = finish_by_duration is False
+        self.follow(Engine(idle=idle, finish_by_duration=finish_by_duration, **SETUPS[seed % 4]))
         self.engine.apply(*(some_node(self.rng, f"n{at}") for at in range(3)))
 
     def follow(self, engine):
@@ -161,7 +162,9 @@ class Embedder:
     def go_on(self):
         engine, what = self.engine, self.rng.random()
         if what < 0.05:
-            self.seen.append([(report.cycle, report.time, report.entity) for report in engine.run()])
+            reports = engine.run()
+            if self.has_estimates:  # otherwise `idle` lets `run` skip retries too, and only the log has them all
+                self.seen.append([(report.cycle, report.time, report.entity) for report in reports])
         elif what < 0.1:
             engine.advance(self.rng.choice((1, 400)))
             engine.run_ready()
@@ -194,8 +197,9 @@ class Embedder:
 
 
 @pytest.mark.parametrize("seed", seeds(2, 120))
-def test_an_embedder_sees_the_same_also_in_forks_and_checkpoints(tmp_path, seed):
-    fast, plain = (Embedder(seed, tmp_path, idle=idle).play() for idle in (True, False))
+@pytest.mark.parametrize("choice", [False, None])
+def test_an_embedder_sees_the_same_also_in_forks_and_checkpoints(tmp_path, choice, seed):
+    fast, plain = (Embedder(seed, tmp_path, idle=idle, finish_by_duration=choice).play() for idle in (True, False))
 
     assert fast == plain
 
