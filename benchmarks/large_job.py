@@ -103,7 +103,7 @@ CASES: dict[str, Callable[[int], Case]] = {
     "a gang preempts": gang_preempts,
     "a gang with anti-affinity by hostname preempts": anti_affinity_preempts,
     "a tree preempts, and each child needs a rack": tree_preempts,
-    "a lone pod evicts a gang whose `disruptionMode` is `all`": evicted,
+    "a pod without a group evicts a gang whose `disruptionMode` is `all`": evicted,
     "a running gang grows from 8 pods, by one pod in each cycle": grows,
 }
 

@@ -138,9 +138,10 @@ def replays(folder: Path) -> Rows:
             arguments = "--nodes", f"{nodes}x8gpu", "-o", "json", "--policy", *policy.split()
             figures = command(folder, "replay", f"{name}.csv", *arguments)
             yield *(("", "") if at else (about, f"{nodes:,}")), f"`{policy}`", *figures
+    yield from _replays_with_options(folder)
 
 
-def options(folder: Path) -> Rows:
+def _replays_with_options(folder: Path) -> Rows:
     jobs = job_tables.philly(1000)
     job_tables.write_csv(folder / "plain.csv", jobs)
     job_tables.write_csv(folder / "ranked.csv", job_tables.with_priorities(jobs))
@@ -150,16 +151,20 @@ def options(folder: Path) -> Rows:
         ("queues.json", {"apiVersion": "v1", "kind": "List", "items": job_tables.departments(jobs)}),
     ):
         (folder / name).write_text(json.dumps(document), encoding="utf-8")
-    yield "Policy", "Option", "CPU s", "Peak MB"
-    for policy, option, arguments in (
-        ("kube", "none", ("plain.csv",)),
-        ("kube", "a Score plugin that declares nothing", ("plain.csv", "--plugin", f"{job_tables.__file__}:Pack")),
-        ("kube", "three priorities", ("ranked.csv",)),
-        ("volcano", "none", ("plain.csv", "--policy", "volcano")),
-        ("volcano", "three priorities and `preempt`", ("ranked.csv", "-c", "preempt.conf")),
-        ("volcano", "`drf` with `enableHierarchy`", ("plain.csv", "-c", "hierarchy.conf", "--queues", "queues.json")),
+    jobs_and_nodes = "1,000 of the Philly example, of which many wait", "32"
+    for policy, arguments in (
+        ("`kube`", ("plain.csv",)),
+        ("`kube`, with a Score plugin that declares nothing", ("plain.csv", "--plugin", f"{job_tables.__file__}:Pack")),
+        ("`kube`, with three priorities", ("ranked.csv",)),
+        ("`volcano`", ("plain.csv", "--policy", "volcano")),
+        ("`volcano`, with three priorities and `preempt`", ("ranked.csv", "-c", "preempt.conf")),
+        (
+            "`volcano`, with `drf` and `enableHierarchy`",
+            ("plain.csv", "-c", "hierarchy.conf", "--queues", "queues.json"),
+        ),
     ):
-        yield f"`{policy}`", option, *command(folder, "replay", *arguments, "--nodes", "32x8gpu", "-o", "json")
+        yield *jobs_and_nodes, policy, *command(folder, "replay", *arguments, "--nodes", "32x8gpu", "-o", "json")
+        jobs_and_nodes = "", ""
 
 
 def additions(folder: Path) -> Rows:
@@ -223,7 +228,7 @@ def commands(folder: Path) -> Rows:
         yield about, f"{forking.milliseconds(work, 1) / 1000:.2g}", ""
 
 
-TABLES = (cycles, replays, options, additions, declaration, commands, plugins, gains)
+TABLES = (cycles, replays, additions, declaration, commands, plugins, gains)
 
 
 def host() -> str:
