@@ -5,6 +5,7 @@ import pytest
 from gangsched import Engine, replay_trace
 from gangsched_framework.testing import make_node, make_pod
 from tests.scheduler.cli.command import gangsched
+from tests.scheduler.why.manifests import conf
 
 pytestmark = pytest.mark.filterwarnings("error::gangsched.GangschedWarning")
 
@@ -76,7 +77,7 @@ def test_stated_arguments_are_named_only_if_sessions_schedule_every_pod(stated):
 
 def test_packing_acts_under_kube_and_in_volcanos_own_configuration():
     assert replayed(BY_SIZE, "2x8gpu", policy="volcano")[1] == ""
-    starts, warnings = replayed(BY_SIZE, "2x8gpu", policy="volcano", config=PACKING_FILE)
+    starts, warnings = replayed(BY_SIZE, "2x8gpu", policy="volcano", config=[PACKING_FILE, conf()])  # no binpack
     assert IN_SESSIONS in warnings
     assert starts["large"] >= 600
 
