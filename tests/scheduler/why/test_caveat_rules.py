@@ -296,6 +296,13 @@ def tf_job(**spec):
     return obj("kubeflow.org/v1", "TFJob", "j", spec={"tfReplicaSpecs": roles, "runPolicy": policy})
 
 
+RAY_GANG = obj(
+    "ray.io/v1",
+    "RayCluster",
+    "j",
+    {"labels": {"ray.io/gang-scheduling-enabled": "true"}},
+    spec={"headGroupSpec": {"template": template()}},
+)
 COSCHEDULED = obj("scheduling.x-k8s.io/v1alpha1", "PodGroup", "g", spec={"minMember": 1})
 IN_G = {"labels": {"scheduling.x-k8s.io/pod-group": "g"}}
 OF_TF = owned_by("kubeflow.org/v1", "TFJob", "j")
@@ -304,7 +311,8 @@ OF_TF = owned_by("kubeflow.org/v1", "TFJob", "j")
 @pytest.mark.parametrize(
     ("manifests", "is_in_doubt"),
     [
-        ([tf_job(), vcjob("v")], True),
+        ([RAY_GANG, vcjob("v")], True),
+        ([tf_job(), vcjob("v")], False),  # it goes to Volcano here too
         ([tf_job(schedulerName="other")], False),
         ([COSCHEDULED, pod("p", meta=IN_G)], False),
         ([dumped(COSCHEDULED | {"metadata": {"name": "g", **OF_TF}}), pending(meta=IN_G | OF_TF)], False),

@@ -154,9 +154,9 @@ def test_a_scheduler_that_has_bound_pods_is_not_replaced():
 
 
 def test_a_gang_that_bypasses_the_given_volcano_configuration_says_so():
-    roles = {"Worker": {"replicas": 1, "template": template()}}
-    spec = {"tfReplicaSpecs": roles, "runPolicy": {"schedulingPolicy": {"minAvailable": 1}}}
-    manifests = node("n"), obj("kubeflow.org/v1", "TFJob", "j", spec=spec)
+    as_gang = {"labels": {"ray.io/gang-scheduling-enabled": "true"}}
+    spec = {"headGroupSpec": {"template": template()}}
+    manifests = node("n"), obj("ray.io/v1", "RayCluster", "j", as_gang, spec=spec)
     said = [
         "schedulerName: volcano" in str(loaded(*manifests, config=each).why("j").not_modelled)
         for each in (conf(), None)
