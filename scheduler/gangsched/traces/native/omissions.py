@@ -1,7 +1,8 @@
 """Finds what an update has left out because its author meant it as a patch.
 
 An update replaces the whole object. Stored traces must keep opening, so these faults are only warnings, unless the
-update has never been valid.
+update has never been valid. The update still takes effect. An author who means it requests 0, or names the queue
+``default``. Recordings, the updates of workloads and those of a pod that has ended draw no such warning.
 """
 
 from __future__ import annotations
