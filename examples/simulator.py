@@ -27,7 +27,7 @@ def show_start(report):
 
 
 agent = Packer()
-engine = Engine(policy="fifo", plugins=[agent], finish_by_duration=True)
+engine = Engine(policy="fifo", plugins=[agent])
 engine.on_report.append(show_start)
 engine.apply([make_node(name).capacity(cpu=64, **{GPU: 8}).obj() for name in ("n1", "n2")])
 for name, (arrival, pods, gpus, minutes) in JOBS.items():

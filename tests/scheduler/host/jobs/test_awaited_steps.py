@@ -57,6 +57,26 @@ def test_without_the_clock_all_steps_start_and_a_warning_says_so():
     assert (len(engine.bindings), "counts as Ready" in warning) == (4, True)
 
 
+@pytest.mark.parametrize("has_groups", [False, True])
+def test_the_steps_wait_if_the_clock_moves_before_the_first_cycle(has_groups):
+    own_gangs = [{"targetReplicatedJobs": [name]} for name in ("prep", "train")]
+    spec = {"scheduling": {"replicatedJobs": own_gangs}} if has_groups else {}
+    engine = Engine()
+    engine.apply(NODES, job_set(step("prep", 100), step("train", 50, "prep"), **spec))
+    assert len(engine.cluster.groups) == (2 if has_groups else 0)
+    for second, name in ((99, "prep"), (100, "train")):
+        (key,) = at(engine, second).bindings
+        assert f"-{name}-" in key
+    assert engine.warnings == []
+
+
+def test_the_warning_stays_if_a_step_has_started_before_the_clock_moves():
+    engine = at(ran(*NODES, PIPELINE), 10)
+    (warning,) = engine.warnings
+    assert "finish_by_duration=True" in warning
+    assert len(at(started(NODES, PIPELINE), 10).bindings) == 1
+
+
 def test_trainers_in_the_gang_of_their_initializer_work_after_it():
     two_steps = job_set(step("prep", 100), step("train", 400, "prep", size=2))
     replay = replayed(*train_job(two_steps, podGroupPolicy={"coscheduling": {}}))
