@@ -1,4 +1,4 @@
-"""The columns of a job table that map to no job field. Plugins and the result tables get them as text."""
+"""The columns of a job table that map to no job field. They are kept for plugins and the result tables."""
 
 from __future__ import annotations
 
