@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig, items_at, text_at
 from gangsched.manifests.workloads.job.status import Ending
+from gangsched.manifests.workloads.job_set.names import prefix_apart
 from gangsched.manifests.workloads.keys import JOB, key_of
 from gangsched.manifests.workloads.lost_pods import list_at, number_at
 from gangsched.manifests.workloads.progress import Progress
@@ -59,7 +60,8 @@ def _is_complete(role: Raw, replica: int, progress: Progress) -> bool:
     if progress.has_pods(key_of(JOB, progress.namespace, job)):
         return False
     if dig(role, "template", "spec", "completionMode") == "NonIndexed":
-        return len(progress.done.generated_from(f"{job}-")) >= _completions(role)
+        succeeded = progress.done.generated_from(prefix_apart(job)) or progress.done.generated_from(f"{job}-")
+        return len(succeeded) >= _completions(role)
     indexes = reversed(range(_completions(role)))  # the highest tend to end last
     return all(progress.done.generated_from(f"{job}-{index}-") for index in indexes)
 
