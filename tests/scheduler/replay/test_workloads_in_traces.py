@@ -263,3 +263,37 @@ def test_a_node_that_is_down_for_good_does_not_keep_the_replay_going():
         jobs, nodes, failures=[{"node": "b", "down": 0, "up": ""}], mtbf="90d", policy="fifo", quiet=True
     )
     assert result.figures.result.evictions.engine.now == 3600 * 10**9
+
+
+def nightly(kind, *, times_pods=False):
+    """A job of 100 seconds, whose PodGroup Volcano's controller or the operator deletes at its end."""
+    each = template(100 if times_pods else 0, schedulerName="volcano")
+    each["spec"]["containers"][0]["name"] = "pytorch"
+    if kind == "Job":
+        spec = {"minAvailable": 1, "tasks": [{"name": "worker", "replicas": 1, "template": each}]}
+        workload = manifest("batch.volcano.sh/v1alpha1", kind, "nightly", spec=spec)
+    else:
+        roles = {"Worker": {"replicas": 2, "template": each}}
+        spec = {"pytorchReplicaSpecs": roles, "runPolicy": {"schedulingPolicy": {"minAvailable": 2}}}
+        workload = manifest("kubeflow.org/v1", kind, "nightly", spec=spec)
+    workload["metadata"]["annotations"] = {} if times_pods else {DURATION: "100s"}
+    return workload
+
+
+def added_twice(workload, again, policy):
+    events = [{"gangsched_trace": 1}, {"t": 0, "add": workload}, {"t": again, "add": workload}]
+    return replay_trace(events, "1x8gpu", policy=policy, quiet=True)
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo", "volcano"])
+@pytest.mark.parametrize("kind", ["Job", "PyTorchJob"])
+def test_a_job_that_its_duration_has_ended_may_be_added_again(kind, policy):
+    runs = added_twice(nightly(kind), 1000, policy).whole_jobs
+    assert [(run["created"], run["outcome"]) for run in runs] == [(0, "succeeded"), (1000, "succeeded")]
+
+
+@pytest.mark.parametrize("policy", ["kube", "volcano"])
+@pytest.mark.parametrize(("again", "times_pods"), [(50, False), (1000, True)])
+def test_one_that_runs_or_whose_pods_have_the_durations_may_not(again, times_pods, policy):
+    with pytest.raises(GangschedError, match="already exists"):
+        added_twice(nightly("Job", times_pods=times_pods), again, policy)
