@@ -1,0 +1,50 @@
+"""Counts the time below full size from the runs of a job's pods, where the host has no record of the whole job.
+
+That is so for a training job without a gang. The rule is that of ``SubmittedJob``. Times are in nanoseconds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+from gangsched.replay.playing.ledger import PodRecord
+from gangsched.replay.results.records import BelowFullSize, Span
+
+
+class _Change(NamedTuple):
+    """At ``time``, the job gains so many pods that run or are done, and so many pods of any state."""
+
+    time: int
+    present: int = 0
+    size: int = 0
+
+
+def below_full_size(runs: Sequence[PodRecord], queued: Sequence[Span], end: int) -> BelowFullSize:
+    """Return how long pods waited or were lost before ``end``, apart from the spans in which the job was ``queued``."""
+    changes = [*_changes(runs), *(_Change(time) for span in queued for time in span), _Change(end)]
+    spans = iter(queued)
+    span = next(spans, None)
+    plain = weighted = present = size = 0
+    for change, following in pairwise(sorted(changes)):
+        present += change.present
+        size += change.size
+        while span is not None and span.end <= change.time:
+            span = next(spans, None)
+        is_queued = span is not None and span.start <= change.time
+        if change.time < end and present < size and not is_queued:
+            elapsed = following.time - change.time
+            plain += elapsed
+            weighted += elapsed - elapsed * present // size  # rounded like the clock's progress
+    return BelowFullSize(plain, weighted)
+
+
+def _changes(runs: Sequence[PodRecord]) -> Iterator[_Change]:
+    """A pod that has succeeded stays present. One that is lost for good still counts towards the size."""
+    for run in runs:
+        yield _Change(run.created, size=1)
+        if run.bound is not None:
+            yield _Change(run.bound, present=1)
+        if run.gone is not None and run.finished is None:
+            yield _Change(run.gone, present=0 if run.bound is None else -1, size=0 if run.lost else -1)
