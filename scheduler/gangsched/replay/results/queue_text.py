@@ -24,14 +24,14 @@ class _Resource(NamedTuple):
     amount_in: Callable[[Mapping[str, float]], float]
 
 
-def queues_text(summary: QueuesSummary, end: int, main: str | None, width: int | None, *, wide: bool) -> str:
+def queues_text(summary: QueuesSummary, main: str | None, width: int | None, *, wide: bool) -> str:
     """Return each queue's waits, and what it held, what it deserved and its excess, all summed over the replay.
 
     The delays replace the waits if they differ from the time queued.
-    ``end`` is the replay's length in nanoseconds, and ``main`` its main resource.
+    ``main`` is the replay's main resource.
     """
     resource, queues = _shown_resource(summary, main), summary.queues
-    amounts = [_held_deserved_excess(queue, resource, end) for queue in queues]
+    amounts = [_held_deserved_excess(queue, resource, summary.period) for queue in queues]
     totals = [sum(column) for column in zip(*amounts, strict=True)]
     unit, size = ("hours", _HOUR) if max(totals) >= _HOUR else ("seconds", 1)
     percents = PERCENTS if wide else (90,)
@@ -51,9 +51,9 @@ def queues_text(summary: QueuesSummary, end: int, main: str | None, width: int |
     return f"{text}\n\n{_contention(summary, width)}" if wide else text
 
 
-def _held_deserved_excess(queue: QueueSummary, resource: _Resource, end: int) -> list[float]:
+def _held_deserved_excess(queue: QueueSummary, resource: _Resource, period: int) -> list[float]:
     means = map(resource.amount_in, (queue.allocated, queue.deserved))
-    return [*(mean * end / SECOND for mean in means), resource.amount_in(queue.excess)]
+    return [*(mean * period / SECOND for mean in means), resource.amount_in(queue.excess)]
 
 
 def _times(spread: Spread, percents: tuple[int, ...]) -> list[str]:

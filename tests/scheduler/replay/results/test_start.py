@@ -5,6 +5,8 @@ import json
 import pytest
 
 from gangsched import replay_trace
+from gangsched.replay.playing import share_log
+from gangsched.replay.results.queue_text import queues_text
 from tests.scheduler.why import manifests
 
 HOUR, DAY = 3600, 86_400
@@ -81,16 +83,48 @@ def test_what_a_daemon_set_used_before_the_first_job_is_left_out():
     assert (summary["start_seconds"], summary["utilisation"]["cpu"]) == (DAY, (2 + 1) / 8)
 
 
-def test_an_export_begins_at_its_first_job_with_gpus(tmp_path):
-    def ended(name, gpus, day):
-        times = {"startedAt": f"2026-01-{day:02}T00:00:00Z", "finishedAt": f"2026-01-{day:02}T01:00:00Z"}
-        container = {"name": "main", "state": {"terminated": {"exitCode": 0, **times}}}
-        status = {"phase": "Succeeded", "startTime": times["startedAt"], "containerStatuses": [container]}
-        listed = manifests.pod(name, gpus, meta={"creationTimestamp": times["startedAt"]}, nodeName="a")
-        return listed | {"status": status}
+def ended(name, gpus, day):
+    times = {"startedAt": f"2026-01-{day:02}T00:00:00Z", "finishedAt": f"2026-01-{day:02}T01:00:00Z"}
+    container = {"name": "main", "state": {"terminated": {"exitCode": 0, **times}}}
+    status = {"phase": "Succeeded", "startTime": times["startedAt"], "containerStatuses": [container]}
+    listed = manifests.pod(name, gpus, meta={"creationTimestamp": times["startedAt"]}, nodeName="a")
+    return listed | {"status": status}
 
-    items = [NODE, ended("installer", 0, day=1), ended("train", 8, day=21)]
-    export = tmp_path / "export.json"
-    export.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
-    summary = summary_of(export)
+
+def exported(folder, *pods):
+    export = folder / "export.json"
+    export.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [NODE, *pods]}))
+    return export
+
+
+def test_an_export_begins_at_its_first_job_with_gpus(tmp_path):
+    summary = summary_of(exported(tmp_path, ended("installer", 0, day=1), ended("train", 8, day=21)))
     assert (summary["start_seconds"], summary["gpu_utilisation"]) == (20 * DAY, 1)
+
+
+@pytest.mark.parametrize("full_engine", [False, True])
+def test_a_queues_means_cover_the_same_time(full_engine):
+    replay = replay_trace(day_from(10 * DAY), "2x8gpu", policy="drf", quiet=True, full_engine=full_engine)
+    queue = replay.summary["queues"]["default"]
+    assert (queue["allocated"]["nvidia.com/gpu"], queue["deserved"]["nvidia.com/gpu"]) == (8, 8)
+    row = queues_text(replay.figures.queues, "gpu", None, wide=False).splitlines()[1]
+    assert row.split()[-3:] == [f"{8 * 24}.0", f"{8 * 24}.0", "0.0"]
+
+
+@pytest.mark.parametrize("jobs", [1, 40])
+def test_they_leave_out_what_a_daemon_set_held_before(jobs, monkeypatch):
+    monkeypatch.setattr(share_log, "_BATCH_CELLS", 8)
+    template = manifests.template(gpus=0, cpu=2, meta={"labels": {"app": "logs"}}, restartPolicy="Always")
+    spec = {"selector": {"matchLabels": {"app": "logs"}}, "template": template}
+    events = [{"t": 0, "add": [NODE, manifests.obj("apps/v1", "DaemonSet", "logs", spec=spec)]}]
+    events += ({"t": DAY + hour * HOUR, "add": pod(f"p{hour}", 0)} for hour in range(jobs))
+    queue = summary_of([{"gangsched_trace": 1}, *events], policy="drf")["queues"]["default"]
+    assert queue["allocated"]["cpu"] == queue["deserved"]["cpu"] == 2 + 1
+
+
+def test_they_leave_out_the_old_pods_of_an_export(tmp_path, monkeypatch):
+    monkeypatch.setattr(share_log, "_BATCH_CELLS", 8)
+    installers = [ended(f"installer-{day}", 0, day) for day in range(1, 10)]
+    summary = summary_of(exported(tmp_path, *installers, ended("train", 8, day=21)), policy="drf")
+    held = summary["queues"]["default"]["allocated"]
+    assert (held["nvidia.com/gpu"], held["pods"]) == (8, 1)
