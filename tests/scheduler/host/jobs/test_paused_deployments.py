@@ -1,9 +1,23 @@
 """A paused Deployment creates no ReplicaSet. It only scales the one that it has."""
 
+from tempfile import TemporaryDirectory
+
+import pytest
+
+from gangsched import Engine
+from tests.dump_manifests import dumped
 from tests.rollout_manifests import counts, deployment, dumped_deployment, nodes, warns
 from tests.scheduler.host.running import kept, ran, then, uids
+from tests.scheduler.why.manifests import obj
 
-NOT_MODELLED = "spec.paused"
+FULL = ("n0", "n1", "n2")
+PAUSED = "Its rollout is paused at 0 of 3 replicas, and 3 old ones run on. It goes on when you resume the Deployment."
+
+
+def reloaded(engine):
+    with TemporaryDirectory() as folder:
+        engine.save(f"{folder}/engine.json")
+        return Engine.load(f"{folder}/engine.json")
 
 
 def test_a_new_one_has_no_pods_until_it_is_resumed():
@@ -27,12 +41,59 @@ def test_it_keeps_its_replica_set_at_zero_replicas():
     assert counts(then(engine, deployment("v2", 2, paused=True))) == {"v1": 2}
 
 
-def test_a_pause_in_the_middle_of_a_rollout_is_not_modelled():
-    engine = then(ran(*nodes(3), deployment("v1")), deployment("v2"))
-    assert warns(then(engine, deployment("v2", paused=True)), NOT_MODELLED)
+def stuck_engine():
+    return then(ran(*nodes(3), deployment("v1")), deployment("v2"))
 
 
-def test_a_pause_over_a_dump_is_not_modelled():
-    engine = ran(*nodes(3), *dumped_deployment((deployment("v1"), ["n0", "n1", "n2"])))
-    assert warns(then(engine, deployment("v1", paused=True)), NOT_MODELLED)
-    assert counts(engine) == {"v1": 3}
+def stuck_dump():
+    return ran(*nodes(3), *dumped_deployment((deployment("v1"), FULL), (deployment("v2"), [""])))
+
+
+@pytest.mark.parametrize("stuck", [stuck_engine, stuck_dump])
+@pytest.mark.parametrize("image", ["v2", "v3"])
+@pytest.mark.parametrize("fields", [{}, {"unavailable": 3}, {"strategy": {"type": "Recreate"}}])
+def test_a_paused_rollout_keeps_its_pods(stuck, image, fields):
+    engine = stuck()
+    before, warnings = uids(engine), list(engine.warnings)
+    then(engine, deployment(image, paused=True, **fields))
+    assert (counts(engine), uids(engine), engine.warnings) == ({"v1": 3, "v2 waits": 1}, before, warnings)
+    assert PAUSED in " ".join(str(engine.why("deployment/web")).split())
+
+
+@pytest.mark.parametrize("stuck", [stuck_engine, stuck_dump])
+@pytest.mark.parametrize("route", [lambda engine: engine, Engine.fork, reloaded], ids=["engine", "fork", "checkpoint"])
+def test_it_takes_no_step_until_it_is_resumed(stuck, route):
+    engine = route(then(stuck(), deployment("v2", paused=True)))
+    assert counts(then(engine, *nodes(1, first=3))) == {"v1": 3, "v2": 1}
+    assert counts(then(engine, deployment("v2"))) == {"v2": 3}
+
+
+@pytest.mark.parametrize("stuck", [stuck_engine, stuck_dump])
+def test_a_paused_rollout_scales_in_proportion(stuck):
+    """Six replicas and a surge of two make eight pods, of which three quarters are old."""
+    engine = then(then(stuck(), deployment("v2", 6, paused=True)), *nodes(5, first=3))
+    assert counts(engine) == {"v1": 6, "v2": 2}
+
+
+@pytest.mark.parametrize("image", ["v1", "v2"])
+@pytest.mark.parametrize("replicas", [2, 3, 4])
+def test_a_dumped_one_scales_its_old_template_too(image, replicas):
+    engine = ran(*nodes(5), *dumped_deployment((deployment("v1"), FULL)))
+    before = uids(engine)
+    assert counts(then(engine, deployment(image, replicas, paused=True))) == {"v1": replicas}
+    assert len(kept(engine, before)) == min(replicas, 3)
+    assert counts(then(engine, deployment("v2", replicas))) == {"v2": replicas}
+
+
+@pytest.mark.parametrize("replicas", [2, 3])
+def test_dumped_pods_that_share_a_pod_group_stay_in_it(replicas):
+    owner, replica_set, *pods = dumped_deployment((deployment("v1", pod_spec={"schedulerName": "volcano"}), FULL))
+    group = obj("scheduling.volcano.sh/v1beta1", "PodGroup", "podgroup-1", spec={"minMember": 1})
+    for pod in pods:
+        pod["metadata"]["annotations"]["scheduling.k8s.io/group-name"] = "podgroup-1"
+    engine = ran(*nodes(3), owner, replica_set, dumped(group, owner=replica_set), *pods)
+    paused = deployment("v2", replicas, paused=True, pod_spec={"schedulerName": "volcano"})
+    assert engine.whatif(add=[paused]).document()["rollouts"][0]["summary"].startswith("Its rollout is paused")
+    assert counts(then(engine, paused)) == {"v1": replicas}
+    assert engine.cluster.groups.keys() == {"podgroup/default/podgroup-1"}
+    assert counts(then(engine, deployment("v2", replicas, pod_spec={"schedulerName": "volcano"}))) == {"v2": replicas}

@@ -21,19 +21,21 @@ def may_split_room(rollout: Rollout) -> bool:
     return size > 1 and not has_gang and at_once > 1
 
 
-def describe_stuck(rollout: Rollout) -> str:
-    """Say how far the rollout has come and what frees it, or return '' if it waits for no replica."""
+def describe_standstill(rollout: Rollout) -> str:
+    """Say how far a paused or stuck rollout has come and what frees it. Return '' for any other."""
+    if rollout.is_paused:
+        return f"Its rollout is paused {_how_far(rollout)}. It goes on when you resume the Deployment."
     awaited = rollout.awaited
     if not awaited:
         return ""
-    return f"{_how_far(rollout)}. {_what_frees(rollout, max(awaited))}."
+    return f"Its rollout is stuck {_how_far(rollout)}. {_what_frees(rollout, max(awaited))}."
 
 
 def _how_far(rollout: Rollout) -> str:
     replicas = rollout.limits.replicas
     new_and_ready = rollout.made.keys() - rollout.old.keys() - rollout.waiting
     updated = sum(ordinal < replicas for ordinal in new_and_ready)
-    text = f"Its rollout is stuck at {updated:,} of {replicas:,} replicas"
+    text = f"at {updated:,} of {replicas:,} replicas"
     if running := _running_old(rollout):
         text += f", and {running:,} old {'one runs' if running == 1 else 'ones run'} on"
     return text
