@@ -12,6 +12,7 @@ from gangsched import Engine, replay_trace
 from gangsched_framework.testing import make_node, make_pod
 from tests.docs.pages import assert_shown, blocks, follow
 
+GENERATOR = "docs/guides/replay.md#generate-a-trace-and-save-it"
 EVENTS = "docs/guides/replay.md#replay-an-event-trace"
 OPERATOR = "docs/guides/engine-recipes.md#test-an-operator"
 TUNING = "docs/guides/plugins.md#tune-a-policys-threshold"
@@ -26,13 +27,13 @@ def in_empty_folder(tmp_path, monkeypatch):
 
 
 def test_an_event_trace_is_written_replayed_and_read(capsys):
-    script, *rest = blocks(EVENTS, "python")
+    (script,) = blocks(GENERATOR, "python")
     names = {}
     exec(script, names)
-    assert len(names["EVENTS"]) == 1 + 10
+    assert len(names["EVENTS"]) == 1 + 9
     (step,) = follow(EVENTS)
     assert_shown(*step)
-    for block in rest:
+    for block in blocks(EVENTS, "python"):
         exec(block, names)
     assert capsys.readouterr().out == blocks(EVENTS, "text")[0]
 

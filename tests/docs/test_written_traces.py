@@ -16,7 +16,7 @@ def test_the_recipe_writes_a_trace_that_replays_without_a_warning(tmp_path, monk
     (program,) = blocks("docs/guides/replay.md#generate-a-trace-and-save-it", "python")
     exec(program, {})
     notes = []
-    assert replay_trace("generated.jsonl", on_note=notes.append).summary["pods"]["finished"] == 20
+    assert replay_trace("trace.jsonl", on_note=notes.append).summary["pods"]["finished"] == 3  # all but the notebook
     assert notes == []
 
 
