@@ -2,6 +2,9 @@
 
 Preemption keeps a PreFilter state for every member of a gang. If each member counted the whole cluster and stored all
 its domains, time and memory would grow with the square of the gang.
+
+The PreFilters of InterPodAffinity and PodTopologySpread therefore keep their counts for ``MAX_KINDS`` kinds of pods,
+and update them from the log of moves. ``accelerators=False`` turns that off.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A controller may edit a job after each attempt, for example to count the attempts. A rejected job keeps its place in the
 queue, so a retry at once would keep the jobs behind it from their turn, and might never end.
+
+So the untried jobs go before that retry. A job gets at most ``MOST_REACTIONS`` such retries in a row, and then waits
+for a release or a later edit.
 """
 
 from __future__ import annotations
