@@ -64,12 +64,12 @@ def test_a_users_plugin_is_not_dropped(method):
     assert next_to_start(engine) == {"b"}
 
 
-@pytest.mark.parametrize(("new", "setting"), [("kube", "queues_in_kueue"), ("kueue-topology", "kueue_places")])
-def test_it_says_that_a_running_kueue_keeps_its_part(new, setting):
+@pytest.mark.parametrize(("new", "what"), [("kube", "one of its presets"), ("kueue-topology", "kueue-topology")])
+def test_it_says_that_a_running_kueue_keeps_its_part(new, what):
     engine = busy(policy="kueue")
     first, before = engine.config, engine.warnings
     engine.reconfigure(Engine(policy=new).config)
-    assert f"a new {setting} has no effect" in " ".join(engine.warnings)
+    assert f"a change to or from {what} has no effect" in " ".join(engine.warnings)
     engine.reconfigure(first)
     assert engine.warnings == before
 

@@ -1,6 +1,10 @@
 """Records the members whose binding has failed, and which keep their nodes until their tree is tried again.
 
 ``kube/binding_cycle.py`` has the rules. A kept pod is assumed, and is in no store of the scheduling queue.
+
+A pause ends early if the pod's node is cordoned or deleted, or if its job no longer needs the pod. If the job is still
+bound in part after its next attempt, it goes before all other jobs until its next successful cycle. It reserves no node
+meanwhile, it obeys its queue's limit, and it keeps its usual turn while one of its bindings is open.
 """
 
 from __future__ import annotations
@@ -97,7 +101,11 @@ class KeptPods:
                 self.end_pause(kept.root)
 
     def interrupt(self, key: str) -> bool:
-        """End the pause of a preemption's victim. Returns False if that pod is not kept."""
+        """End the pause of a preemption's victim. Returns False if that pod is not kept.
+
+        The pod returns to the queue instead of being evicted. Under the disruption mode ``all``, the running pods of
+        its gang are evicted.
+        """
         kept = self.by_key.get(key)
         if kept is not None:
             self.end_pause(kept.root)

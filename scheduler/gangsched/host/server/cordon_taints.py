@@ -1,6 +1,10 @@
 """Gives a cordoned node its taint, and lifts the taint with the cordon, as a cluster's node controller does.
 
 The taint matters because a topology spread with ``nodeTaintsPolicy: Honor`` ignores ``spec.unschedulable``.
+
+A node that a server reports gets no taint, because its cluster's own controller adds one. A node that is cordoned in a
+dump loses the taint with its cordon. So does a copy such as ``evolve(node, unschedulable=False)``, also in another
+engine, a replay or a bare ``Scheduler``. A taint that the user has written stays.
 """
 
 from __future__ import annotations

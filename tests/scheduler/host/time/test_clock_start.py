@@ -156,7 +156,7 @@ def test_copies_keep_the_choice(tmp_path, call, choice, after_15m):
         assert running(each) == after_15m
 
 
-@pytest.mark.parametrize("call", ["finish", "fail", "evict"])
+@pytest.mark.parametrize("call", ["finish", "fail", "evict", "delete"])
 def test_the_error_for_an_ended_job_names_the_option_for_estimates(call):
     engine = with_a_running_and_b_waiting()
     engine.run_until("15m")

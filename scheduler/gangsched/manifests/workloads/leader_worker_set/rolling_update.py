@@ -12,7 +12,10 @@ GROUP_INDEX = "leaderworkerset.sigs.k8s.io/group-index"
 
 
 class LeaderWorkerSetRollout(RolloutRule):
-    """The surge is extra groups above ``replicas``, which go at the end."""
+    """Replaces whole groups, from the highest index down to ``partition``.
+
+    The surge is extra groups above ``replicas``, which go at the end.
+    """
 
     settings_path = ("rolloutStrategy", "rollingUpdateConfiguration")
     revision_label = "leaderworkerset.sigs.k8s.io/template-revision-hash"
