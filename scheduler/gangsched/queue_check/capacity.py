@@ -1,4 +1,7 @@
-"""The doubts that come from comparing the queues with the nodes."""
+"""The doubts that come from comparing the queues with the nodes.
+
+Pools count at their ``max``.
+"""
 
 from __future__ import annotations
 

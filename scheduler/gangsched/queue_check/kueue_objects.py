@@ -1,4 +1,8 @@
-"""The problems of a single object of Kueue: what a cluster refuses in it, and its immutable fields."""
+"""The problems of a single object of Kueue: what a cluster refuses in it, and its immutable fields.
+
+A fraction without quotes, such as ``weight: 0.5``, is refused, except in a new ClusterQueue, where Kueue's webhook
+repairs it.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 The rules follow ``updateQueueStatus`` of Kueue's cache, its LocalQueue controller, and the controller of the
 ProvisioningRequest checks.
+
+Removing a ResourceFlavor, Topology or AdmissionCheck that a ClusterQueue needs is refused, because a finalizer would
+block that.
 """
 
 from __future__ import annotations

@@ -1,6 +1,14 @@
 """What Volcano's queue webhook refuses in a tree of Queues, and the doubts about one.
 
 The reader has the rules for a Queue by itself. The rules here follow ``AdmitQueues``.
+
+Adding the first child to a Queue is refused if the Queue has pods, and is otherwise a doubt. Only newer releases
+enforce the following rules, so breaking one is a doubt if the Queues already broke it:
+
+- A resource in ``guarantee`` is also in ``deserved``.
+- A Queue's ``capability`` is at most that of its nearest ancestor that sets one.
+- The children's ``guarantee`` adds up to at most the parent's, by default 0, and so does their ``deserved``.
+- No ``volcano.sh/hierarchy`` lies below another queue's.
 """
 
 from __future__ import annotations

@@ -1,6 +1,13 @@
 """Applies the ``activeDeadlineSeconds`` of pods and workloads, for engines, replays and forecasts alike.
 
 A pod's deadline counts from its binding. A workload's counts from its start or its last resume, with or without pods.
+
+Work that ends exactly at its deadline succeeds. If a Job inside a JobSet or a TrainJob's runtime reaches its deadline,
+the ``failurePolicy`` acts. A workload fails, with a warning, when one of its pods or Jobs has reached its deadline
+``MOST_EXPIRIES`` times.
+
+A dumped job's deadline counts from ``status.startTime``, and a TrainJob's from its creation or resume. A job that is
+already overdue in the dump ends only in the forecast of ``why`` or in an engine whose durations count.
 """
 
 from __future__ import annotations

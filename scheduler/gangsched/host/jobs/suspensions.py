@@ -2,6 +2,10 @@
 
 A suspended workload keeps its pods in the model, and admission holds them. So every view lists the job as waiting, and
 a replay follows it as the same work.
+
+The pods stop even if the job is resumed in the same instant. A suspension resets each index's count of failures for
+``backoffLimitPerIndex``. If a suspended workload's template is invalid or sets ``nodeName``, no pods are listed until
+the job is resumed.
 """
 
 from __future__ import annotations

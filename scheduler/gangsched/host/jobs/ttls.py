@@ -1,4 +1,11 @@
-"""Deletes a workload that has ended after its ``ttlSecondsAfterFinished``, and warns where that is not modelled."""
+"""Deletes a workload that has ended after its ``ttlSecondsAfterFinished``, and warns where that is not modelled.
+
+As in Volcano, an aborted Volcano Job stays.
+
+Once a TTL, a deadline or a success rule has removed an object, ``Engine.delete`` and ``finish`` ignore that object.
+``fail``, ``evict`` and a trace's events ignore it with a warning. Those four calls treat the lost pods of an ended
+Kubeflow or Volcano job in the same way.
+"""
 
 from __future__ import annotations
 

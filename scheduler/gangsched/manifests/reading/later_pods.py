@@ -2,6 +2,13 @@
 
 Those are the followers of a leader under an exclusive topology, and the later steps of a start order. Without them, an
 answer would take the room for the first pod to be all that the workload needs.
+
+No pod is added if the first pod has a node but is not ready. No later step is added to a JobSet that has ``status:
+Complete`` in a ``dependsOn``.
+
+If the user deletes the pods that come first, an added pod that is not created yet goes on waiting until the workload is
+applied again. It stops waiting for the deleted pods once its step has a running pod, or a pod of its JobSet or TrainJob
+has succeeded.
 """
 
 from __future__ import annotations
