@@ -245,5 +245,8 @@ def _rollout(given: Cluster, pods: Sequence[Pod], cause: Cause | None) -> list[s
     old = old_pods_of_rollout(given, pods) if cause else []
     if not old or old[0].owner is None:
         return []
-    text = f"It is in a rollout: the pods of replicaset/{old[0].owner[1]} stay until new ones are ready."
+    staying = f"the pods of replicaset/{old[0].owner[1]} stay"
+    if dig(given.manifest(workload_key(old[0])), "spec", "paused"):
+        return [f"Its rollout is paused: {staying} until you resume the Deployment."]
+    text = f"It is in a rollout: {staying} until new ones are ready."
     return [f"{text} With a higher maxUnavailable, old pods go first."]

@@ -96,4 +96,14 @@ def test_dumped_pods_that_share_a_pod_group_stay_in_it(replicas):
     assert engine.whatif(add=[paused]).document()["rollouts"][0]["summary"].startswith("Its rollout is paused")
     assert counts(then(engine, paused)) == {"v1": replicas}
     assert engine.cluster.groups.keys() == {"podgroup/default/podgroup-1"}
+    deleted = reloaded(then(engine, paused))
+    deleted.delete("deployment/web")
+    assert (counts(deleted), list(deleted.cluster.groups)) == ({}, [])
     assert counts(then(engine, deployment("v2", replicas, pod_spec={"schedulerName": "volcano"}))) == {"v2": replicas}
+
+
+def test_why_calls_the_rollout_of_a_paused_dump_paused():
+    engine = ran(*nodes(3), *dumped_deployment((deployment("v1"), FULL), (deployment("v2", paused=True), [""])))
+    answer = " ".join(str(engine.why("deployment/web")).split())
+    assert "Its rollout is paused: the pods of replicaset/web-5bf0 stay until you resume the Deployment." in answer
+    assert "maxUnavailable" not in answer
