@@ -10,7 +10,7 @@ import pytest
 
 from gangsched import Engine, replay_trace
 from tests.scheduler.cli.command import gangsched
-from tests.scheduler.host.running import lasting, ran, then, uids
+from tests.scheduler.host.running import HIGH, at, lasting, ran, then, uids
 from tests.scheduler.why.manifests import as_list, conf, node, pod, template, with_meta
 from tests.training_manifests import kubeflow, role
 
@@ -55,6 +55,13 @@ def test_a_job_that_names_the_default_scheduler_stays_there(run_policy):
 def test_a_minimum_without_a_queue_counts_in_volcano():
     engine = ran(*NODES, training(run_policy={"schedulingPolicy": {"minAvailable": 2}}), policy="volcano")
     assert (len(engine.bindings), schedulers(engine)) == (2, {"volcano"})
+
+
+@pytest.mark.parametrize(("policy", "first"), [(None, "early"), ({"priorityClass": "high"}, "urgent")])
+def test_the_gang_takes_its_priority_only_from_the_policy(policy, first):
+    urgent = training("urgent", 2, run_policy={"schedulingPolicy": policy}, priorityClassName="high")
+    engine = at(ran(HIGH, training("early", 2), policy="volcano"), 60)
+    assert list(then(engine, urgent, *NODES).bindings) == [f"default/{first}-worker-{index}" for index in (0, 1)]
 
 
 def test_in_a_replay_a_small_job_passes_a_large_one_that_waits():

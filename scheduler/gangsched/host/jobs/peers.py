@@ -6,7 +6,7 @@ backs off and takes its share as one.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 
 from attrs import Factory, define
 
@@ -48,7 +48,12 @@ class Peers:
     @property
     def work(self) -> bool:
         """Whether the durations of these pods run."""
-        return len(self.present) >= min(self.needs, len(self.pods) - len(self.lost)) and not self.awaited
+        return self.work_without(())
+
+    def work_without(self, idle: Collection[str]) -> bool:
+        """Like ``work``, if the pods of these keys do not count although they have nodes."""
+        present = self.present.difference(idle) if idle else self.present
+        return len(present) >= min(self.needs, len(self.pods) - len(self.lost)) and not self.awaited
 
     @property
     def have_spare_pod(self) -> bool:

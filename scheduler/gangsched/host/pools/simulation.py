@@ -6,7 +6,7 @@ It starts as the core's node table, which it never changes. A node is known by i
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Sequence
 from functools import cached_property, lru_cache
 from typing import NamedTuple
 
@@ -40,9 +40,12 @@ class Mark(NamedTuple):
 
 
 class Simulation:
-    """Places pods first-fit. It is valid until the cluster changes. ``daemons`` are the DaemonSets' pod templates."""
+    """Places pods first-fit. It is valid until the cluster changes. ``daemons`` are the DaemonSets' pod templates.
 
-    def __init__(self, world: World, daemons: Sequence[Pod]) -> None:
+    ``terminating`` has the keys of the pods that stay on silent nodes. Like expendable pods, they take no room.
+    """
+
+    def __init__(self, world: World, daemons: Sequence[Pod], terminating: Collection[str] = ()) -> None:
         self._world, self._table, self._daemons = world, world.table, daemons
         self._table.settle()
         self.nodes = list(self._table.nodes)
@@ -55,13 +58,13 @@ class Simulation:
         self._with_room: dict[Demand, list[int]] = {}
         self._full_rows: dict[PodSpec, int] = {}  # how many of its rows with room a spec need not try again
         self._filters: Filters | None = None
-        self._expendable = self._leave_out_expendable()
+        self._expendable = self._leave_out_expendable(terminating)
 
-    def _leave_out_expendable(self) -> list[tuple[Pod, int]]:
-        if min(self._table.priorities, default=0) >= LOWEST_PRIORITY:
+    def _leave_out_expendable(self, terminating: Collection[str]) -> list[tuple[Pod, int]]:
+        if not terminating and min(self._table.priorities, default=0) >= LOWEST_PRIORITY:
             return []
         on_rows = ((pod, row) for row, pods in enumerate(self._table.pods) for pod in pods.values())
-        expendable = [(pod, row) for pod, row in on_rows if pod.priority < LOWEST_PRIORITY]
+        expendable = [(pod, row) for pod, row in on_rows if pod.priority < LOWEST_PRIORITY or pod.key in terminating]
         for pod, row in expendable:
             del self._own_pods(row)[pod.key]
         return expendable

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Hashable, Iterable
 
 from gangsched.engine.inspection import Inspector
-from gangsched.why.answers.findings import answer_of
+from gangsched.why.answers.findings import answer_of, on_silent_node
 from gangsched.why.diagnosis import diagnose
 from gangsched.why.model import Answer, Simulator
 from gangsched.why.state.cluster import Cluster, Finding
@@ -32,7 +32,11 @@ def waiting_jobs(
     by_name = {job.name: job for job in among} or jobs.by_name
     for name, job in sorted(by_name.items()):
         emptied = not job.pods and any(group.key in had_pods for group in job.groups)
-        if not emptied and namespace in (None, name.split("/")[1]) and jobs.waits(job):
+        if emptied or namespace not in (None, name.split("/")[1]):
+            continue
+        if stalled := on_silent_node(cluster, name, job.pods):
+            answers[job] = stalled
+        elif jobs.waits(job):
             goal = jobs.goal(job)
             key = _likeness(job)
             finding = alike.get(key) or diagnose(cluster, goal)
