@@ -17,9 +17,11 @@ A required or preferred topology fills whole domains, from the most room down. A
 remaining pods, it takes the tightest that can. An unconstrained one fills the domains from the least room up. Ties go
 by label value as text, so ``b10`` precedes ``b2``.
 
-With slices, the room counts whole slices, and a tie goes to the domain with space for fewer pods. A leader shares the
-flavors of its workers, and is placed first, in a domain that leaves enough room for them. Workers that do not fit
-beside it go to other domains.
+With slices, the room counts whole slices, and a tie goes to the domain with space for fewer pods. Below the slices'
+level, every mode fills the domains from the least room up.
+
+A leader shares the flavors of its workers, and is placed first, in a domain that leaves enough room for them. Workers
+that do not fit beside it go to other domains.
 """
 
 from __future__ import annotations
