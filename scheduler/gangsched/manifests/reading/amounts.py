@@ -8,7 +8,7 @@ from functools import lru_cache
 
 from gangsched.documents.errors import describe, found
 from gangsched_framework.errors import InputError
-from gangsched_framework.quantity import parse_amount, round_up_to_milli
+from gangsched_framework.quantity import WRONG_FORMAT, parse_amount, round_up_to_milli
 
 INT_OR_TEXT = "a whole number, or a quantity as text"
 _ALLOWED = "a quantity such as 2, 500m or 1.5Gi"
@@ -47,7 +47,9 @@ def _amount(value: object, resource: str) -> int:
     try:
         return _parsed(_text_of(value), resource)
     except ValueError as error:
-        raise found(describe(value), f"{_ALLOWED} ({error})") from None
+        # The examples say more than upstream's reason for a wrong format, which is a regular expression.
+        reason = "" if error.args == (WRONG_FORMAT,) else f" ({error})"
+        raise found(describe(value), _ALLOWED + reason) from None
 
 
 def _text_of(value: object) -> str:
