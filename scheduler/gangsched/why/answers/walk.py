@@ -64,7 +64,9 @@ class Walk:
     ) -> None:
         self._traces, self._given, self._family, self._groups = traces, traces.given, family, groups
         self._pods = [pod for pod in pods if has_server_uid(pod)]
-        self._uncreated = [pod for pod in pods if not has_server_uid(pod)]
+        self._uncreated = [
+            pod for pod in pods if not (has_server_uid(pod) or self._given.facts.is_written_by_hand(pod))
+        ]
         self._existing = [pod for pod in family.pods if has_server_uid(pod)]
         self._runs = bool(self._existing) and all(pod.node_name for pod in family.pods)
         self._active = {key: each for key, each in family.workloads.items() if wants_pods(each)}

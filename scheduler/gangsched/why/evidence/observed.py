@@ -29,8 +29,12 @@ from gangsched_framework.resources import CPU
 
 
 def is_observed(given: Cluster, job: Job) -> bool:
+    """Whether the input shows how a cluster treats the job. It does not if only pods that the user has added wait."""
     objects: Sequence[Pod | Group] = job.pods or job.groups
-    return given.facts.is_dump and any(map(given.facts.is_observed, objects))
+    if not (given.facts.is_dump and any(map(given.facts.is_observed, objects))):
+        return False
+    pending = given.jobs.pending(job.pods)
+    return not pending or not all(map(given.facts.is_written_by_hand, pending))
 
 
 def is_starting(pod: Pod) -> bool:
@@ -184,7 +188,7 @@ def notes(given: Cluster, after_run: Cluster, pods: Sequence[Pod], cause: Cause 
 
 def _not_created(given: Cluster, after_run: Cluster, pods: Sequence[Pod]) -> Iterator[str]:
     if absent := sum(
-        not stands_for_dumped(pod) and not pod.node_name and pod.key not in after_run.held for pod in pods
+        given.facts.is_expanded(pod) and not pod.node_name and pod.key not in after_run.held for pod in pods
     ):
         text = f"The cluster has not created {counted(absent, 'pod')} yet"
         if not (given.engine.decoder.context.has_cluster_pods or given.facts.is_snapshot):

@@ -196,3 +196,16 @@ def test_a_job_that_lacks_pods_without_an_event_says_so(succeeded, start):
 def test_a_paused_deployment_without_pods_is_gated():
     paused = dumped(app("Deployment", "d", paused=True), observedGeneration=1)
     assert loaded(node("n"), running(gpus=0), paused).why("d").brief.startswith("gated: it is paused")
+
+
+@pytest.mark.parametrize(
+    "owners", [[], [dumped(job("j", 1, scheduling=None), active=1)]], ids=["pod alone", "with Job"]
+)
+def test_no_controller_or_cluster_is_blamed_for_a_pod_that_the_user_has_written(owners):
+    meta = owned_by("batch/v1", "Job", "j")
+    manifests = node("n"), *owners, dumped(pod("j-a", meta=meta, nodeName="n"), phase="Running"), pod("j-b", meta=meta)
+    answer = loaded(*manifests).why("job/j")
+    assert answer.cause == "capacity"
+    assert answer.remedies[0].text.startswith("add 1 node")
+    assert "not created" not in " ".join(answer.details)
+    assert loaded(*manifests, node("more")).why("job/j").cause is None
