@@ -1,13 +1,20 @@
 """The builder's page, used as a person would use it."""
 
+import base64
+import json
 import re
+import zlib
 from pathlib import Path
 
 import pytest
+import yaml
 from playwright.sync_api import expect
 
 from gangsched import Engine
+from tests.scheduler.builder.dumps import dumped_node, kubectl_get, node_with_owned_pod, running_gang, running_pod
+from tests.scheduler.builder.scenarios import row
 from tests.scheduler.builder.serving import serving
+from tests.scheduler.why.manifests import pod
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -297,3 +304,124 @@ def test_the_fairness_view_shows_proportions_turns_and_a_loan_and_exports_for_it
     expect(page.get_by_label("Deserved against allocated")).to_contain_text("of that is a loan")
     click(page, "Export YAML")
     expect(page.locator("dialog p")).to_contain_text("--policy proportion")
+
+
+def paste(page, *objects):
+    click(page, "Import YAML")
+    enter(page, "YAML to import", kubectl_get(*objects))
+    click(page, "Import")
+    expect(page.locator("dialog")).to_be_hidden()
+    settle(page)
+
+
+def open_link(page, address, rows, view="cycle"):
+    packed = zlib.compress(json.dumps({"rows": rows, "view": view}).encode())
+    page.goto("about:blank")
+    page.goto(f"{address}#v1={base64.urlsafe_b64encode(packed).decode().rstrip('=')}")
+    settle(page)
+
+
+def test_copies_of_an_owned_pod_wait_for_capacity_and_start_on_a_new_node(page):
+    paste(page, *node_with_owned_pod())
+    choose(page, "cart-0")
+    enter(page, "Pods", "4")
+    click(page, "Result")
+    expect(page.locator("#why .badge")).to_have_text("capacity")
+    page.get_by_role("button", name="Apply: add 1 node").click()
+    expect(caption(page)).to_have_text("Result: 4 of 4 pods bound")
+
+
+def test_a_new_member_has_its_siblings_constraints_and_a_new_node_has_the_taint(page):
+    paste(page, *running_gang())
+    click(page, "Result", "+ Pod in tune", "Result")
+    assert bound_pods(page) == {"tune-0 on big", "tune-pod-0 on big"}
+
+    click(page, "+ Node", within="#later")
+    click(page, "+ Pods", within="#editor section > .row")
+    enter(page, "Pods", "5")
+    enter(page, "CPU", "4")
+    click(page, "Result")
+    expect(caption(page)).to_have_text("Result: 6 of 7 pods bound")  # four fill slow, and none tolerates node-1
+    click(page, "+ Pod in tune", "Result")
+    assert "tune-pod-1 on node-1" in bound_pods(page)
+
+
+def test_a_running_pod_counts_the_request_in_its_form(page):
+    paste(page, *node_with_owned_pod())
+    choose(page, "cart-0")
+    enter(page, "Pods", "4")
+    enter(page, "CPU", "1")
+    click(page, "Result")
+    expect(caption(page)).to_have_text("Result: 4 of 4 pods bound")
+    expect(item(page, "big")).to_contain_text("CPU 4/4")
+    enter(page, "CPU", "5")
+    expect(page.locator("#notes")).to_contain_text("big is overfilled: its pods request 5 CPUs of 4")
+
+
+@pytest.mark.slow
+def test_a_stored_link_counts_a_pods_status_until_its_request_is_edited(page, address):
+    status = running_pod("cart", "big", cpus=[2])["status"]
+    status["containerStatuses"][0]["name"] = "main"
+    extra = yaml.safe_dump({"spec": {"nodeName": "big"}, "status": status})
+    open_link(
+        page,
+        address,
+        [row("node", "big", cpu=4, memory="8Gi"), row("pods", "p", names="cart", count=4, cpu=1, extra=extra)],
+    )
+    click(page, "Result")
+    expect(caption(page)).to_have_text("Result: 3 of 4 pods bound")
+    choose(page, "4 pods")
+    expect(page.locator("#total")).to_contain_text("counts 2 CPU")
+    enter(page, "CPU", "1000m")
+    expect(caption(page)).to_have_text("Result: 4 of 4 pods bound")
+    page.reload()
+    settle(page)
+    click(page, "Result")
+    expect(caption(page)).to_have_text("Result: 4 of 4 pods bound")
+
+
+@pytest.mark.slow
+def test_the_outline_adds_up_a_pods_containers(page):
+    paste(page, dumped_node("big"), running_pod("meshed", "big", cpus=[2, "500m"]))
+    expect(page.locator(".entry.kind-pods .muted")).to_have_text("2.5 CPU")
+    choose(page, "meshed")
+    enter(page, "CPU", "1")
+    expect(page.locator(".entry.kind-pods .muted")).to_have_text("1.5 CPU")
+    expect(item(page, "big")).to_contain_text("CPU 1.5/4")
+
+
+@pytest.mark.slow
+def test_an_import_without_nodes_keeps_the_queues_and_undo_removes_its_notice(page):
+    click(page, "Three teams")
+    paste(page, pod("probe", gpus=0))
+    expect(page.locator(".entry.kind-queue b")).to_have_text(["ads", "speech", "vision"])
+    expect(page.locator("#notes")).to_contain_text("your nodes and queues were kept")
+    click(page, "+ Node", "Undo")
+    expect(page.locator("#notes")).to_contain_text("were kept")
+    click(page, "Undo")
+    expect(page.locator("#notes")).not_to_contain_text("were kept")
+
+
+@pytest.mark.slow
+def test_the_focus_stays_in_the_section_of_a_removed_row(page):
+    choose(page, "node-2")
+    click(page, "Remove")
+    expect(page.locator(".entry", has_text="node-1")).to_be_focused()
+    page.keyboard.press("Enter")
+    click(page, "Remove")
+    expect(page.locator("#editor").get_by_role("button", name="+ Node")).to_be_focused()
+
+
+@pytest.mark.slow
+def test_the_fairness_view_opens_on_the_contended_resource_and_explains_a_capability_of_0(page, address):
+    teams = [row("queue", "a"), row("pods", "p", queue="a", count=3, cpu=1, gpu=4)]
+    open_link(page, address, [row("node", "n", cpu=64, gpu=8), *teams], view="fairness")
+    current = page.locator("#fairness [aria-current=true]")
+    expect(current).to_have_text("GPU")
+    click(page, "CPU", within="#fairness")
+    enter(page, "Capability CPU", "0")
+    expect(current).to_have_text("CPU")
+    expect(page.locator(".form")).to_contain_text("0 sets no limit on CPU or memory. For GPUs, it allows none")
+    expect(page.locator("[data-key=a]")).to_contain_text("allocated 2")
+    enter(page, "Capability GPUs", "0")
+    expect(page.locator("[data-key=a]")).to_contain_text("allocated 0")

@@ -11,8 +11,9 @@ from gangsched.builder.exchange import export, export_fairness, import_sources
 from gangsched.builder.fairness import fairness
 from gangsched.builder.recorder import record
 from gangsched.builder.remedies import why
-from gangsched.builder.rows import FieldError
-from gangsched.builder.scenario import expand
+from gangsched.builder.rows import FieldError, extra_of_copy
+from gangsched.builder.scenario import checked_rows, expand
+from gangsched.builder.totals import totals
 from gangsched.manifests.reading.sources import source_of
 from gangsched_framework.errors import GangschedError
 
@@ -29,7 +30,15 @@ def _import(request: Document) -> Document:
             'the request needs the field "files", a list with one object for each file; each object has a name and a '
             "text"
         )
-    return import_sources(source_of(str(file.get("name")), file["text"]) for file in files)
+    sources = (source_of(str(file.get("name")), file["text"]) for file in files)
+    return import_sources(sources, checked_rows(request.get("rows") or []))
+
+
+def _copy(request: Document) -> Document:
+    (model,) = checked_rows([request.get("row")])
+    if model["kind"] not in ("pods", "node"):
+        raise GangschedError("only pods and nodes can be copied")
+    return {"extra": extra_of_copy(model)}
 
 
 def _export(request: Document) -> Document:
@@ -41,6 +50,8 @@ ACTIONS: Mapping[str, Callable[[Document], Document]] = {
     "cycle": lambda request: record(expand(request.get("rows"))),
     "fairness": lambda request: fairness(expand(request.get("rows"))),
     "why": lambda request: why(expand(request.get("rows")), str(request.get("name"))),
+    "totals": lambda request: {"totals": totals(expand(request.get("rows")))},
+    "copy": _copy,
     "export": _export,
     "import": _import,
 }

@@ -28,9 +28,11 @@ def show_objects(board: Board, objects: Iterable[ClusterObject]) -> None:
     for obj in objects:
         key = key_of(obj)
         if isinstance(obj, Node):
-            board.update(key, type="node", name=obj.name, labels=dict(obj.labels), amounts=_amounts(obj.allocatable))
+            amounts = plain_amounts(obj.allocatable)
+            board.update(key, type="node", name=obj.name, labels=dict(obj.labels), amounts=amounts)
         elif isinstance(obj, Pod):
-            board.update(key, type="pod", name=obj.name, parent=obj.group_key, amounts=_amounts(obj.usage.requested))
+            amounts = plain_amounts(obj.usage.requested)
+            board.update(key, type="pod", name=obj.name, parent=obj.group_key, amounts=amounts)
             board.update(key, state="finished" if obj.terminal else "arrived", node="")
         elif isinstance(obj, PodGroup | CompositePodGroup):
             board.update(key, type="group", name=obj.name, parent=obj.parent_key, state="", note="", placement="")
@@ -118,5 +120,6 @@ def _entity(entity: EntityState) -> Item:
     return {"key": entity.key, "pods": sum(map(len, entity.members.values())) or 1, "note": note}
 
 
-def _amounts(resources: Resources) -> dict[str, float]:
+def plain_amounts(resources: Resources) -> dict[str, float]:
+    """The amounts that are not zero, in CPUs, bytes and devices."""
     return {name: stored / per_unit(name) for name, stored in amounts_of(resources).items() if name != PODS}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from gangsched.builder.board import Board, names
+from gangsched.builder.board import Board, Item, names
 from gangsched.builder.cluster_view import show_queue
 from gangsched.engine.inspection import Inspector
 from gangsched.engine.scheduler import Scheduler
@@ -16,9 +16,8 @@ from gangsched_framework.state.hierarchy import Forest, HierarchyError
 def show_pre_enqueue(board: Board, core: Scheduler, added: Sequence[ClusterObject]) -> None:
     """Show the trees that have new pods or groups."""
     forest, queue = Inspector(core).forest, core.queue_state()
-    changed = [obj.group_key for obj in added if isinstance(obj, Pod) and obj.group_key]
-    changed += [obj.key for obj in added if isinstance(obj, PodGroup | CompositePodGroup)]
-    roots = list(dict.fromkeys(filter(None, map(forest.root, changed))))
+    changed = _changed_groups(added)
+    roots = _roots(forest, changed)
     for root in roots:
         _count_upwards(board, forest, root)
     show_queue(board, queue)
@@ -30,6 +29,27 @@ def show_pre_enqueue(board: Board, core: Scheduler, added: Sequence[ClusterObjec
         elif entity.key in roots:
             detail = "The root is ready, so the tree is queued as one entity, even with pods of groups that are not."
             board.step("preenqueue", f"PreEnqueue admits {names(entity.key)}", detail, [entity.key])
+
+
+def show_before_pre_enqueue(board: Board, core: Scheduler, added: Sequence[ClusterObject], earlier: Item) -> None:
+    """Draw the trees that have new pods or groups where the ``earlier`` picture of the queue had them.
+
+    The engine has queued them already, but the page has yet to show their PreEnqueue.
+    """
+    roots = _roots(Inspector(core).forest, _changed_groups(added))
+    for container, entities in board.items["queue"].items():
+        others = [entity for entity in entities if entity["key"] not in roots]
+        trees = [entity for entity in earlier[container] if entity["key"] in roots]
+        board.update("queue", **{container: [*others, *trees]})
+
+
+def _changed_groups(added: Sequence[ClusterObject]) -> list[EntityKey]:
+    with_new_pods = [obj.group_key for obj in added if isinstance(obj, Pod) and obj.group_key]
+    return [*with_new_pods, *(obj.key for obj in added if isinstance(obj, PodGroup | CompositePodGroup))]
+
+
+def _roots(forest: Forest, groups: Sequence[EntityKey]) -> list[EntityKey]:
+    return list(dict.fromkeys(filter(None, map(forest.root, groups))))
 
 
 def _count_upwards(board: Board, forest: Forest, root: EntityKey) -> None:

@@ -2,7 +2,6 @@
 
 import json
 import re
-from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -68,6 +67,10 @@ def test_so_does_a_random_scenario(seed, tmp_path):
     check_export(random_rows(seed), tmp_path)
 
 
+def held_by_queue(shares):
+    return {each["name"]: (each["allocated"], each["deserved"]) for each in shares["queues"] if each["allocated"]}
+
+
 TWO_TEAMS = [
     row("node", "n", cpu=16),
     row("queue", "a", weight=1),
@@ -82,10 +85,10 @@ def test_an_export_from_the_fairness_view_gives_its_shares_under_each_policy_tha
     exported, shown = ask("export", rows, view="fairness"), ask("fairness", rows)
     (tmp_path / "scenario.yaml").write_text(exported["yaml"])
     assert re.findall(r"--policy (\w+)", exported["note"]) == list(shown)
+    command = exported["note"].partition(" -f ")[0].split()[1:]
     for policy, shares in shown.items():
-        printed = gangsched("run", "-f", str(tmp_path / "scenario.yaml"), "--policy", policy, "-o", "json").stdout
-        bound = Counter(pod.removeprefix("default/").partition("-")[0] for pod in json.loads(printed)["bindings"])
-        assert bound == {each["name"]: each["allocated"]["pods"] for each in shares["queues"] if each["allocated"]}
+        printed = gangsched(*command, "-f", str(tmp_path / "scenario.yaml"), "--policy", policy, "-o", "json").stdout
+        assert held_by_queue(json.loads(printed)) == held_by_queue(shares) != {}
     assert ask("cycle", imported(exported["yaml"]))["steps"] == ask("cycle", rows)["steps"]
 
 
@@ -94,7 +97,7 @@ def test_an_export_from_the_fairness_view_warns_if_volcano_would_decide_otherwis
     jobs = [vcjob(name, 8, template(gpus=1), queue=name, minAvailable=1) for name in "ab"]
     rows = imported(as_list([node("n"), queue("a"), queue("b"), *jobs]))
     rows[1] |= {"hierarchy": "root/a", "weights": "1/3"}
-    assert ask("export", rows, view="fairness")["note"].startswith("Warning: gangsched run --policy hdrf ends")
+    assert ask("export", rows, view="fairness")["note"].startswith("Warning: gangsched top queues --policy hdrf")
 
 
 @pytest.mark.parametrize("folder", ["walkthrough", "volcano"])

@@ -33,6 +33,13 @@ def test_readiness_climbs_from_the_leaves_to_the_root():
     ]
 
 
+def test_a_tree_of_a_later_stage_enters_the_queue_when_pre_enqueue_admits_it():
+    shown = [(step, items) for step, items in pictures(preset("Preemption")) if step["stage"] == 2]
+    queued = [(step["title"], len(items["queue"]["activeQ"])) for step, items in shown[:5]]
+    assert [count for _, count in queued] == [0, 0, 0, 0, 1]  # the stage, three groups, and the verdict
+    assert queued[-1][0] == "PreEnqueue admits serving"
+
+
 def test_a_root_without_quorum_is_held_back():
     _, items = picture(preset("Partial quorum", root={"minimum": "2"}), "holds root back")
     assert items["root"]["note"] == "has 1 ready group"

@@ -3,33 +3,46 @@
 import { $, button, el, fill } from "./dom.js";
 import { FORMS } from "./fields.js";
 import { form } from "./form.js";
-import { counted } from "./format.js";
+import { amount, counted, resourceName } from "./format.js";
 import { stageForNewRows } from "./player.js";
 import { add, byId, changes, childrenOf, ofKind, queueOf, remove } from "./scenario.js";
+import { select, selected, selection } from "./selection.js";
 
 const ADD_LABELS = { composite: "+ Composite", group: "+ PodGroup", pods: "+ Pods", node: "+ Node", queue: "+ Queue" };
 const CHILD_KINDS = { composite: ["composite", "group"], group: ["pods"] };
 
-let selected = null;
 let problem = null;
 let queuesFirst = false;
+let totals = {};
 
 changes.addEventListener("rows", draw);
-// Typing redraws only the outline's labels, so the field keeps its cursor.
-changes.addEventListener("edit", () => {
-  for (const entry of document.querySelectorAll(".entry")) fill(entry, label(byId(entry.value)));
-});
-
-export function select(id) {
-  selected = id;
+changes.addEventListener("edit", drawLabels);
+selection.addEventListener("change", () => {
   draw();
   $(".form")?.scrollIntoView({ block: "nearest" });
-}
+});
 
 export function arrangeFor(view) {
   queuesFirst = view === "fairness";
-  selected = queuesFirst ? ofKind("queue")[0]?.id : null;
-  draw();
+  select(queuesFirst ? ofKind("queue")[0]?.id : null);
+}
+
+/** Takes what the pods of a row request in all, for each row whose fields show something else. */
+export function showTotals(found) {
+  totals = found;
+  drawLabels();
+}
+
+/** Typing redraws only these texts, so the field keeps its cursor. */
+function drawLabels() {
+  for (const entry of document.querySelectorAll(".entry")) fill(entry, label(byId(entry.value)));
+  if ($("#total")) fill($("#total"), totalText(totals[selected]));
+}
+
+function totalText(total) {
+  if (!total) return "";
+  const amounts = Object.entries(total).map(([name, value]) => `${amount(name, value)} ${resourceName(name)}`);
+  return `These are the first container's requests. With its other YAML, the pod counts ${amounts.join(", ") || "none"}.`;
 }
 
 /** Marks the row of a problem, and shows the message under its field if the form is open. */
@@ -53,6 +66,7 @@ function draw() {
   const others = [section("Groups and pods", "composite", "group", "pods"), section("Nodes", "node")];
   const imported = ofKind("other").length > 0 && section("Other objects", "other");
   fill($("#editor"), queuesFirst ? [queues, others] : [others, queues], imported);
+  drawLabels();
   markProblem(problem);
   if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
 }
@@ -88,14 +102,27 @@ function branch(row, depth, seen) {
   const adders = (CHILD_KINDS[row.kind] ?? []).map((kind) => addButton(kind, { parent: row.id }));
   return [
     entry,
-    open && form(row, [adders, button("Remove", () => remove(row), { class: "remove" })]),
+    open && form(row, [adders, button("Remove", () => removeAndMoveFocus(row), { class: "remove" })]),
     childrenOf(row).map((child) => branch(child, depth + 1, seen)),
   ];
 }
 
+/** The focus goes to the entry above the removed one, or else to the first button of its section. */
+function removeAndMoveFocus(row) {
+  const entry = document.getElementById(`row-${row.id}`);
+  const section = entry.closest("section");
+  const entries = [...section.querySelectorAll(".entry")];
+  const above = entries[entries.indexOf(entry) - 1];
+  remove(row);
+  const firstOfSection = $(`#editor [aria-label="${section.ariaLabel}"] button`) ?? $("#editor button");
+  (above ? document.getElementById(above.id) : firstOfSection).focus();
+}
+
 function addButton(kind, fields) {
-  return button(ADD_LABELS[kind], () => {
-    select(add(kind, stageForNewRows(), fields).id);
+  return button(ADD_LABELS[kind], async () => {
+    const row = await add(kind, stageForNewRows(), fields);
+    if (!row) return;
+    select(row.id);
     $(".form input").focus();
   });
 }
@@ -118,11 +145,18 @@ export function problemText({ row: id, field, message }) {
   return input ? `${subject}, field "${input.label.replace("\n", " ")}": ${message}` : `${subject}: ${message}`;
 }
 
+/** The CPUs and GPUs of a row, as they were typed unless its pods count others. */
+function amountsOf(row) {
+  const total = row.kind === "pods" && totals[row.id];
+  return total ? { cpu: total.cpu, gpu: total["nvidia.com/gpu"] } : row;
+}
+
 function label(row) {
+  const { cpu, gpu } = amountsOf(row);
   const facts = [
     row.policy === "gang" ? `min ${row.minimum}` : row.policy,
-    row.cpu && `${row.cpu} CPU`,
-    row.gpu && `${row.gpu} GPU`,
+    cpu && `${cpu} CPU`,
+    gpu && `${gpu} GPU`,
     row.weight && `weight ${row.weight}`,
     queueOf(row)?.name,
     Number(row.stage) > 1 && `stage ${row.stage}`,

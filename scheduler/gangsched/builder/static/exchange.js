@@ -13,10 +13,10 @@ export function openImport(onImported) {
   const error = el("p.error", { role: "alert" });
 
   async function send(files) {
-    const answer = await ask("import", { files });
+    const answer = await ask("import", { files, rows: ofKind("node", "queue") });
     if (answer.problem) return fill(error, answer.problem.message);
     dialog.close();
-    onImported(withNodes(answer));
+    onImported(answer);
   }
 
   async function sendFiles({ target }) {
@@ -60,14 +60,4 @@ function read(file) {
     reader.onload = () => resolve({ name: file.name, text: reader.result });
     reader.readAsText(file);
   });
-}
-
-/** A workload that comes without nodes runs on the current ones. */
-function withNodes(imported) {
-  const kept = ofKind("node").map((row, index) => ({ ...row, id: `kept${index}` }));
-  if (!kept.length || imported.rows.some((row) => row.kind === "node")) return imported;
-  return {
-    rows: [...kept, ...imported.rows],
-    notes: [...imported.notes, "The import has no nodes, so yours were kept."],
-  };
 }

@@ -5,6 +5,12 @@ import { amount, percent, resourceName } from "./format.js";
 
 const HUES = 6;
 let resource = null;
+let chosen = null;
+
+/** The next picture opens on the resource that is contended, and not on the one that the user chose last. */
+export function forgetResource() {
+  chosen = null;
+}
 
 export function drawFairness(result) {
   const { proportion, drf, hdrf } = result;
@@ -13,10 +19,10 @@ export function drawFairness(result) {
   const resources = Object.keys(total).filter((name) => name !== "pods" && queues.some((queue) => queue.request[name]));
   if (!resources.length)
     return fill($("#fairness"), panel("Nothing to share", "Add nodes, and pods that request resources."));
-  if (!resources.includes(resource)) [resource] = resources;
+  resource = resources.includes(chosen) ? chosen : mostContended(resources, queues, total);
   const hue = (name) => `hue-${queues.findIndex((queue) => queue.name === name) % HUES}`;
   const choose = (name) => () => {
-    resource = name;
+    chosen = name;
     drawFairness(result);
   };
   fill(
@@ -50,6 +56,12 @@ export function drawFairness(result) {
       el("ul.levels", hdrf.tree.children.map(levelOf)),
     ),
   );
+}
+
+/** The resource of which the queues request the most, as a part of what the cluster has. */
+function mostContended(resources, queues, total) {
+  const demand = (name) => queues.reduce((sum, queue) => sum + (queue.request[name] ?? 0), 0) / total[name];
+  return resources.reduce((most, name) => (demand(name) > demand(most) ? name : most));
 }
 
 const shown = (amounts) => amount(resource, amounts[resource]);

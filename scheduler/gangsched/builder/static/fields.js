@@ -69,6 +69,7 @@ export const FORMS = {
       field("weights", "Path weights", 2),
     ],
     more: [stage, extra],
+    note: "A capability of 0 sets no limit on CPU or memory. For GPUs, it allows none.",
   },
   other: { title: "Object", main: [field("extra", "Manifest", 6, { lines: 16 }), stage], more: [] },
 };

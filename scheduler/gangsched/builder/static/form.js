@@ -5,7 +5,7 @@ import { FORMS } from "./fields.js";
 import { edit, ofKind } from "./scenario.js";
 
 export function form(row, buttons) {
-  const { title, main, more } = FORMS[row.kind];
+  const { title, main, more, note } = FORMS[row.kind];
   const applies = (field) => !(field.rootOnly && row.parent);
   const grid = (fields) =>
     el(
@@ -16,6 +16,8 @@ export function form(row, buttons) {
     "div.form",
     { role: "group", "aria-label": `${title} form` },
     grid(main),
+    row.kind === "pods" && el("p.muted", { id: "total" }),
+    note && el("p.muted", note),
     more.length > 0 && el("details", el("summary", "More"), grid(more)),
     el("div.row", buttons),
   );

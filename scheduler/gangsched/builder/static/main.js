@@ -3,32 +3,35 @@
 import { decode, encode } from "./address.js";
 import { ask, start } from "./api.js";
 import { $, button, el, fill, markCurrent } from "./dom.js";
-import { arrangeFor, markProblem, problemText, select } from "./editor.js";
+import { arrangeFor, markProblem, problemText, showTotals } from "./editor.js";
 import { openExport, openImport } from "./exchange.js";
-import { drawFairness } from "./fairness.js";
+import { drawFairness, forgetResource } from "./fairness.js";
 import { load, rewind } from "./player.js";
-import { canUndo, changes, replace, rows, undo } from "./scenario.js";
+import { canUndo, changes, notes, ofKind, replace, rows, undo } from "./scenario.js";
+import { select } from "./selection.js";
 
 const TYPING_PAUSE_MILLISECONDS = 200;
 const DAMAGED = "The scenario in the address is damaged or cut off, so it was not opened.";
 const VIEWS = { cycle: load, fairness: drawFairness };
 
 let view = "cycle";
-let notes = [];
+let addressIsDamaged = false;
 let revision = 0;
 let requests = Promise.resolve();
 
 function open(scenario) {
   rewind();
-  replace(scenario.rows);
-  notes = scenario.notes ?? [];
+  forgetResource();
+  showTotals({});
+  replace(scenario.rows, scenario.notes ?? []);
   switchTo(scenario.view ?? "cycle");
 }
 
 async function openAddress() {
   const fallback = start.imported ?? start.presets[0];
-  const damaged = { ...fallback, notes: [DAMAGED] };
-  open(location.hash ? ((await decode(location.hash)) ?? damaged) : fallback);
+  const scenario = location.hash ? await decode(location.hash) : fallback;
+  open(scenario ?? fallback);
+  addressIsDamaged = !scenario;
 }
 
 function switchTo(name) {
@@ -49,23 +52,32 @@ function refreshAfter(milliseconds) {
     const hash = await encode({ rows, view });
     if (!isLatest()) return;
     history.replaceState(null, "", hash);
-    requests = requests.then(() => isLatest() && ask(view, { rows }));
+    requests = requests.then(() => isLatest() && askForView());
     const answer = await requests;
     if (isLatest()) draw(answer);
   }, milliseconds);
 }
 
+async function askForView() {
+  const answer = await ask(view, { rows });
+  if (answer.problem || !ofKind("pods").length) return answer;
+  const { totals } = await ask("totals", { rows });
+  return { ...answer, totals };
+}
+
 /** After bad input, the last good picture stays, dimmed. */
 function draw(answer) {
-  const { problem, warnings = [] } = answer;
+  const { problem, warnings = [], totals = {} } = answer;
   const preset = start.presets.find((each) => JSON.stringify(each.rows) === JSON.stringify(rows));
-  const notices = [...new Set([...notes, ...warnings])].map((text) => el("p.notice", text));
+  const texts = new Set([...(addressIsDamaged ? [DAMAGED] : []), ...notes, ...warnings]);
+  const notices = [...texts].map((text) => el("p.notice", text));
   markCurrent($("#presets"), preset?.title);
   fill(
     $("#notes"),
     el("p.muted", preset?.about ?? "Your scenario. The address holds it, so you can share it."),
     notices,
   );
+  showTotals(totals);
   markProblem(problem);
   const showField = problem?.row && button("Show the field", () => select(problem.row));
   fill($("#problem"), problem && [el("p.error", `Not scheduled: ${problemText(problem)}`), showField]);
@@ -87,12 +99,13 @@ async function copyLink() {
 }
 
 function onChange(milliseconds) {
-  notes = notes.filter((note) => note !== DAMAGED);
+  addressIsDamaged = false;
   refreshAfter(milliseconds);
 }
 
 changes.addEventListener("rows", () => onChange(0));
 changes.addEventListener("edit", () => onChange(TYPING_PAUSE_MILLISECONDS));
+changes.addEventListener("busy", () => $("main").setAttribute("aria-busy", "true"));
 window.addEventListener("hashchange", openAddress);
 $("#presets").append(...start.presets.map((each) => button(each.title, () => open(each), { value: each.title })));
 for (const each of $("#views").children) each.onclick = () => switchTo(each.value);

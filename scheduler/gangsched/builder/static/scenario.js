@@ -1,7 +1,12 @@
 // The rows being edited, and their undo history. rows.py defines the fields of a row.
-// `changes` fires "edit" when one field changes, and "rows" when rows come, go or move.
+// `changes` fires "edit" when one field changes, and "rows" when rows come, go or move. It fires "busy" when
+// a new row waits for the server.
+
+import { ask } from "./api.js";
 
 export let rows = [];
+/** What the import of these rows had to say. */
+export let notes = [];
 export const changes = new EventTarget();
 
 // The scheduler rejects a tree whose members disagree on these, so an edit applies to the whole tree.
@@ -13,8 +18,6 @@ const TEMPLATES = {
   pods: { count: "2", cpu: "2" },
   queue: { name: "team-", weight: "1" },
 };
-// A new row takes over the other YAML of its model, such as tolerations, unless that has one of these fields.
-const IDENTIFIES_ONE_OBJECT = /\b(uid|nodeName|hostname): (?!null)/;
 const history = [];
 let lastEdited = null;
 
@@ -26,26 +29,33 @@ export const queueOf = (row) => byId([...reachable(row, (each) => [byId(each.par
 export const lastStage = () => Math.max(1, ...rows.flatMap((row) => [Number(row.stage) || 1, Number(row.until) || 1]));
 export const canUndo = () => history.length > 0;
 
-export function replace(newRows) {
+export function replace(newRows, newNotes = notes) {
   if (rows.length) remember();
+  notes = newNotes;
   rows = structuredClone(newRows);
   announce("rows");
 }
 
 export function undo() {
-  rows = history.pop() ?? rows;
+  if (canUndo()) ({ rows, notes } = history.pop());
   lastEdited = null;
   announce("rows");
 }
 
 export function edit(row, field, value) {
   remember(`${row.id} ${field}`);
-  for (const each of editedWith(row, field)) each[field] = value;
+  for (const each of editedWith(row, field)) set(each, field, value);
   if (field === "policy") row.minimum ||= "1";
   if (field === "parent" && value) {
-    for (const each of subtreeOf(row)) Object.assign(each, pick(byId(value), TREE_WIDE));
+    for (const each of subtreeOf(row)) for (const name of TREE_WIDE) set(each, name, byId(value)[name] ?? "");
   }
   announce(["parent", "policy"].includes(field) ? "rows" : "edit");
+}
+
+/** An edited field overrules the row's other YAML, so the server must know which ones the user has changed. */
+function set(row, field, value) {
+  row[field] = value;
+  if (row.extra) row.edited = [...new Set([...(row.edited ? row.edited.split(" ") : []), field])].join(" ");
 }
 
 /** The rows to which an edit applies. What arrives together with its group or queue moves to another stage with it. */
@@ -56,12 +66,20 @@ function editedWith(row, field) {
   return [...reachable(row, membersOf)].filter((each) => (each.stage || "1") === (row.stage || "1"));
 }
 
-/** Adds a row in this stage, or in that of its parent if that is later. A new PodGroup or queue comes with pods. */
-export function add(kind, stage, fields = {}) {
+/**
+ * Adds a row in this stage, or in that of its parent if that is later. A new PodGroup or queue comes with pods.
+ * Returns null if the row's model cannot be copied. The page then shows the model's problem.
+ */
+export async function add(kind, stage, fields = {}) {
+  const inherited = await takenFrom(modelFor(kind, byId(fields.parent)));
+  if (!inherited) {
+    announce("rows");
+    return null;
+  }
   remember();
   const arrives = Math.max(stage, Number(byId(fields.parent)?.stage) || 1);
   const timing = arrives > 1 ? { stage: String(arrives) } : {};
-  const row = create(kind, { ...timing, ...fields });
+  const row = create(kind, { ...inherited, ...timing, ...fields });
   if (kind === "group") create("pods", { ...timing, parent: row.id });
   if (kind === "queue") create("pods", { ...timing, queue: row.id });
   announce("rows");
@@ -77,18 +95,24 @@ export function remove(row) {
 }
 
 /** A new node resembles the last one, and new pods resemble the last ones of their group. */
+function modelFor(kind, parent) {
+  if (kind === "node") return ofKind("node").at(-1);
+  return kind === "pods" && parent ? childrenOf(parent).at(-1) : undefined;
+}
+
+/** The fields that a new row takes from its model, or null. copies.py says what it takes of the other YAML. */
+async function takenFrom(model) {
+  const fields = pick(model, ["cpu", "memory", "gpu", model?.kind === "node" ? "labels" : "priority"]);
+  if (!model?.extra) return fields;
+  announce("busy");
+  const { extra, problem } = await ask("copy", { row: model });
+  return problem ? null : { ...fields, extra, ...pick(model, ["edited"]) };
+}
+
 function create(kind, fields) {
   const parent = byId(fields.parent);
-  const model = kind === "node" ? ofKind("node").at(-1) : kind === "pods" && parent && childrenOf(parent).at(-1);
-  const row = {
-    id: unused("id", "r"),
-    kind,
-    ...TEMPLATES[kind],
-    ...pick(model, ["cpu", "memory", "gpu", "labels"]),
-    ...pick(parent, TREE_WIDE),
-    ...fields,
-  };
-  if (model?.extra && !IDENTIFIES_ONE_OBJECT.test(model.extra)) row.extra = model.extra;
+  const row = { id: unused("id", "r"), kind, ...TEMPLATES[kind], ...fields };
+  for (const field of parent ? TREE_WIDE : []) row[field] = parent[field] || row[field] || "";
   const firstRoot = kind === "composite" && !parent && !rows.some((each) => each.name === "root");
   if (row.name) row.name = firstRoot ? "root" : unused("name", row.name);
   rows.push(row);
@@ -114,7 +138,7 @@ function reachable(row, neighboursOf) {
 
 /** Keystrokes in one field are undone together. */
 function remember(edited = null) {
-  if (edited === null || edited !== lastEdited) history.push(structuredClone(rows));
+  if (edited === null || edited !== lastEdited) history.push({ rows: structuredClone(rows), notes });
   lastEdited = edited;
 }
 

@@ -1,9 +1,9 @@
 // Draws the groups as nested lists; cycle.css adds the branches.
 
 import { $, button, el, fill } from "./dom.js";
-import { select } from "./editor.js";
 import { badge, counted, nameOf, toneOf } from "./format.js";
 import { askWhy } from "./outcome.js";
+import { select } from "./selection.js";
 
 const MOST_LISTED_PODS = 8;
 const SMALLEST_ZOOM = 0.75;
