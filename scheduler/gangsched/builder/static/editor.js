@@ -42,7 +42,8 @@ function drawLabels() {
 function totalText(total) {
   if (!total) return "";
   const amounts = Object.entries(total).map(([name, value]) => `${amount(name, value)} ${resourceName(name)}`);
-  return `These are the first container's requests. With its other YAML, the pod counts ${amounts.join(", ") || "none"}.`;
+  const sum = amounts.join(", ") || "none";
+  return `The fields hold the first container's requests. With its other YAML, the pod counts ${sum}.`;
 }
 
 /** Marks the row of a problem, and shows the message under its field if the form is open. */
