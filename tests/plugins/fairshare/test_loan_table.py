@@ -48,7 +48,7 @@ def test_asking_every_borrower_starts_the_same_jobs(seed, monkeypatch):
         return [job["placed"] for job in run.whole_jobs]
 
     with_candidates = starts()
-    monkeypatch.setattr(Loans, "candidates", lambda loans: loans.borrowers(sorted(loans._accounts.tenants)))
+    monkeypatch.setattr(Loans, "candidates", lambda loans: sorted(loans._accounts.tenants))
     assert starts() == with_candidates
     assert None not in with_candidates
 

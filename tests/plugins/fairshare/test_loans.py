@@ -115,13 +115,25 @@ def test_a_tree_whose_first_child_takes_the_share_gets_a_loan_for_the_minimum_of
     assert by_job(engine.bindings, depth=2) == {"tree-x": 8, "tree-y": 2}
 
 
-def test_a_queue_that_lacks_room_for_its_cpus_denies_a_loan_of_gpus():
+def test_a_queue_that_lacks_room_for_its_cpus_denies_a_loan_only_of_the_gpus_that_it_needs_too():
     cluster = make_node("n").capacity(gpu=8, cpu=8, pods=110).obj()
     of_cpus = make_pods(6, "cpus").requests(cpu=1).in_queue("c").obj()
     running = [cluster, *TEAMS, queue("c"), *gang("huge", "c", 9, 9), *of_cpus]
-    owed, borrows = gang("owed", "b", 4, 4, cpu=1), gang("borrows", "a", 6, 6)
-    assert held(running, borrows) == {"cpus": 6, "borrows": 6}
-    assert held(running, owed, borrows) == {"cpus": 6}
+    borrows = gang("borrows", "a", 6, 6)
+    assert held(running, gang("owed", "b", 4, 4, cpu=1), borrows) == {"cpus": 6, "borrows": 6}
+    assert held(running, gang("owed", "b", 4, 4, cpu=1, gpu=1), borrows) == {"cpus": 6}  # b deserves 8 / 3 GPUs
+
+
+@pytest.mark.parametrize("retry", RETRIES)
+@pytest.mark.parametrize(("owed_cpus", "lent"), [(0, 10), (6, 10), (7, 0)])
+def test_a_queue_that_lacks_room_for_its_gpus_keeps_only_its_own_cpus_from_a_loan(owed_cpus, lent, retry):
+    """The queues c and d each ask for 10 of the 16 idle CPUs, and deserve at most 8. Queue a deserves all it asks."""
+    cluster = make_node("n").capacity(gpu=8, cpu=16, pods=110).obj()
+    queues = [queue("a", weight=4), queue("b"), queue("c"), queue("d")]
+    owed = make_pod("owed").requests(gpu=4, cpu=owed_cpus).in_queue("a").obj()
+    of_cpus = [*gang("index", "c", 10, 10, gpu=0, cpu=1), *gang("clean", "d", 10, 10, gpu=0, cpu=1)]
+    found = held([cluster, *queues, *gang("service", "b", 8, 8)], [owed], of_cpus, retry=retry)
+    assert (found["service"], found["owed"], found["index"] + found["clean"]) == (8, 0, lent)
 
 
 @pytest.mark.parametrize("retry", RETRIES)
