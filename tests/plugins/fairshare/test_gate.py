@@ -84,7 +84,7 @@ class Lab:
         others = [each for each in self.pods.values() if each.status.nominated_node_name and each is not pod]
         if self.has_reclaim:
             return [each for each in others if team_of(each) in teams]
-        return [each for each in others if team_of(each) == team_of(pod) and each.priority > pod.priority]
+        return [each for each in others if team_of(each) == team_of(pod) and each.priority >= pod.priority]
 
     def limits(self):
         """The limits, by the teams that count towards them."""
@@ -96,17 +96,17 @@ class Lab:
         return {each.name: each.deserved for each in self.engine.shares().queues}
 
     def share_with_loan(self, team, other):
-        """While the other team's unused share is free, a team below its own may take what is free."""
+        """A team below its share may take what is free, but no unused share for which the other team lacks room."""
         deserved = self.deserved()
+        free = {name: TOTAL - requested(self.running("ab"), name) for name in RESOURCES}
+        unused = {name: max(0, deserved[other].get(name, 0) - requested(self.running(other), name)) for name in free}
+        lacks_room = any(unused[name] >= max(0, free[name]) + TOLERANCE for name in RESOURCES)
         limits = dict(deserved[team])
         for name in RESOURCES:
-            free = TOTAL - requested(self.running("ab"), name)
-            unused_by_other = deserved[other].get(name, 0) - requested(self.running(other), name)
-            if unused_by_other >= max(0, free) + TOLERANCE:
-                return deserved[team]
             share, held = deserved[team].get(name, 0), requested(self.running(team), name)
             if share >= held + TOLERANCE:
-                limits[name] = max(share, min(OF_TEAM, held + free))
+                owed = unused[name] if lacks_room else 0
+                limits[name] = max(share, min(OF_TEAM, held + free[name] - owed))
         return limits
 
 
@@ -123,19 +123,20 @@ def test_a_pod_passes_if_its_queue_has_room_beside_the_running_and_nominated_pod
         for pod in waiting[:: dice.choice((1, -1))]:  # the answer for the last pod is cached
             team = team_of(pod)
             limits = {teams: most for teams, most in all_limits.items() if team in teams}
+            is_within_limits = all(fits(pod, lab.running(teams), most) for teams, most in limits.items())
+            if sort == "Proportion" and pod.status.nominated_node_name:  # it has begun, so no share refuses it
+                limits = {team: both(OF_TEAM)}
             has_room = all(fits(pod, lab.running(teams), most) for teams, most in limits.items())
             passes = team not in lab.closed and all(
                 fits(pod, lab.running(teams) + lab.nominated_before(pod, teams), most) for teams, most in limits.items()
             )
-            if sort == "Proportion" and (nominated := lab.nominated_before(pod, team)):  # beside them it gets no loan
-                passes = passes and fits(pod, lab.running(team) + nominated, lab.deserved()[team])
             _, status = plugin.pre_filter(CycleState(), pod, [])
             assert (status is None) == passes
             assert (hint(pod, None, None) is Hint.QUEUE) == (has_room and team not in lab.closed)
 
             may_reclaim_in_lab = has_reclaim and is_hierarchy and fits(pod, lab.running(team), both(QUOTA))
             is_refused = bool(plugin.refuses(lab.order.account(team), lab.order.accounts.vector(pod)))
-            assert is_refused != (has_room or may_reclaim_in_lab)
+            assert is_refused != (is_within_limits or may_reclaim_in_lab)
 
             if not (has_reclaim and is_hierarchy):  # there, other queues' nominations count too
                 answer = status and status.message

@@ -68,7 +68,9 @@ def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, pr
     engine.delete("pod/small")
     engine.delete("pod/large")
     engine.run_until("40s")
-    assert by_job(engine.bindings)["j"] == bound
+    # Without Reclaim, the elastic job has been nominated for three pods that include its small one, which starts too.
+    has_nominated_extra = kind == "elastic" and "Reclaim" not in plugins
+    assert by_job(engine.bindings)["j"] == bound + has_nominated_extra
 
 
 @pytest.mark.parametrize("retry", RETRIES)

@@ -18,10 +18,9 @@ def member(name, gpus, **more):
     return make_pod(name).in_group(name[0]).requests(gpu=gpus, **more)
 
 
-def least_requests(groups, members, has_reclaim=False):
+def least_requests(groups, members):
     """The extended resources for the next pod, and for the whole minimum. The first group is the root."""
     forest = Forest()
-    forest.has_reclaim = has_reclaim
     accounts, tree = Accounts(forest), QueuedPodGroupInfo(groups[0].key, groups[0], 0)
     for each in groups:
         forest.add_group(each)
@@ -70,10 +69,9 @@ def test_the_least_request(groups, members, next_gpus, whole_gpus):
     assert least_requests(groups, members) == [{GPU: next_gpus}, {GPU: whole_gpus}]
 
 
-@pytest.mark.parametrize(("has_reclaim", "expected"), [(True, [{}, {}]), (False, [{GPU: 1}, {GPU: 2}])])
-def test_only_with_reclaim_one_nominated_member_frees_a_job_from_the_limit(has_reclaim, expected):
+def test_one_nominated_member_frees_a_job_from_the_limit():
     members = [member("g0", 1), member("g1", 1).nominated("n")]
-    assert least_requests([group("g", 2)], members, has_reclaim) == expected
+    assert least_requests([group("g", 2)], members) == [{}, {}]
 
 
 def test_a_lone_pod_lacks_one_pod():

@@ -5,7 +5,7 @@ import json
 import pytest
 from attrs import evolve
 
-from gangsched import Engine, make_node, make_pod, make_queue, replay_trace, to_manifest
+from gangsched import Engine, make_node, make_pod, make_pods, make_queue, replay_trace, to_manifest
 from tests.plugins.queue_sort.elastic import by_job, gang, node, play, queue
 
 WITHOUT_SHARES = ["drf", "hdrf", "fairshare"]
@@ -93,20 +93,28 @@ def test_a_nominated_job_whose_victims_have_ended_is_not_told_to_wait_for_them()
     assert "waits for the victims" in engine.why("pod/nominee").preemption
     engine.apply(make_pod("unrelated").node("y").terminating().obj())
     engine.delete("pod/victim")
-    engine.run_until("60s")
-    assert "no victims whose end lets its queue admit it" in engine.why("pod/nominee").preemption
+    engine.apply(make_pod("intruder").requests(gpu=2).priority(200).node("x").obj())
+    assert "a loan evicts nothing" in engine.why("pod/nominee").preemption
 
 
 @pytest.mark.parametrize("gpus", [7, 9], ids=["within the share by itself", "above the share"])
-def test_a_job_gets_no_loan_until_the_nominated_job_of_its_queue_has_started(gpus):
+def test_a_job_gets_a_loan_beside_the_nominated_job_of_its_queue(gpus):
     engine = beside_a_nominee(gpus=gpus)
-    assert about_loans(engine.why("pod/j")) == [
-        "It needs a loan beyond the share of queue a, and gets none while another job of that queue is nominated."
-        " That job's pods count too."
-    ]
+    assert engine.bindings["default/j"] == "y"
     engine.delete("pod/victim")
     engine.run_until("21s")
-    assert engine.bindings["default/j"] == "y"
+    assert engine.bindings["default/nominee"] == "x"
+
+
+def test_a_gang_that_has_begun_is_told_of_no_loan():
+    """Queue a deserves 4 GPUs. Its gang of 6 has lost a node, and another queue's pods have the rest."""
+    teams = [queue("a"), queue("b")]
+    group, *members = gang("j", "a", 6, 6)
+    holding = [evolve(pod, node_name="n") for pod in members[:5]]
+    others = make_pods(3, "other").requests(gpu=1).in_queue("b").node("n").obj()
+    objects = [node("n", 8), *teams, group, *holding, members[5], *others, *gang("huge", "b", 9, 9)]
+    answer = play(objects, policy="proportion")[0].why("j")
+    assert (answer.cause, about_loans(answer)) == ("capacity", [])
 
 
 def test_a_queue_at_its_share_gets_no_loan():

@@ -91,11 +91,11 @@ RIVAL_IN_OWN_QUEUE = make_pod("rival").requests(gpu=99).annotation(QUEUE, "a").o
 """Applying this lets queue a deserve the whole cluster."""
 NO_LOANS = (
     make_node("cpus").capacity(cpu=2, pods=110).obj(),
-    make_pod("hog").requests(cpu=2).annotation(QUEUE, "b").node("cpus").obj(),
-    make_pod("starved").requests(cpu=1).annotation(QUEUE, "c").obj(),
+    make_pod("hog").requests(cpu=2).annotation(QUEUE, "c").node("cpus").obj(),
+    make_pod("starved").requests(cpu=1).annotation(QUEUE, "b").obj(),
     Queue("c"),
 )
-"""Queue b holds the CPU that c deserves, so no other queue gets a loan."""
+"""Queue c holds the CPU that b deserves, so no loan may take the GPUs that b deserves."""
 
 
 def tree_beyond_its_share():
