@@ -6,7 +6,7 @@ from gangsched import Engine
 from gangsched_framework.testing import make_pods, make_queue
 from gangsched_plugins.queue_sort.hdrf import HDRF
 from gangsched_plugins.queue_sort.queue_drf import QueueDRF
-from tests.plugins.queue_sort.elastic import GPU, by_job, gang, node, play, queue, replicas, victims
+from tests.plugins.queue_sort.elastic import GPU, by_job, gang, node, play, queue, replicas, sorted_by, victims
 from tests.plugins.queue_sort.tables import FAIR_PRESETS, job, starts
 from tests.plugins.reclaim.borrowers import RETRIES
 
@@ -85,3 +85,72 @@ def test_a_subclass_keeps_its_own_limit_beside_preemption(sort, retry):
     running = [node("n", 16), queue("a"), *gang("old", "a", 4, 4)]
     urgent = gang("urgent", "a", 4, 4, priority=1000)
     assert len(held(running, urgent, plugins=[OneJobAtATime, "DefaultPreemption"], retry=retry)) == 1
+
+
+# --- a department's capability ----------------------------------------------------------------------------------------
+
+WITHOUT_SHARES = pytest.mark.parametrize("policy", ["drf", "hdrf", "fairshare"])
+TEAMS = [queue("a", parent="lab"), queue("b", parent="lab"), queue("c")]
+DEPARTMENT = [queue("lab", capability=4), *TEAMS]
+
+
+@pytest.mark.parametrize("retry", RETRIES)
+@WITHOUT_SHARES
+def test_the_queues_of_a_department_share_its_capability_until_it_is_raised(policy, retry):
+    jobs = [make_pods(6, team).requests(gpu=1).in_queue(team).obj() for team in "abc"]
+    steps = [[node("n", 16), *DEPARTMENT, *jobs]]
+    assert held(*steps, policy=policy, retry=retry) == {"a": 2, "b": 2, "c": 6}
+    assert held(*steps, [queue("lab", capability=8)], policy=policy, retry=retry) == {"a": 4, "b": 4, "c": 6}
+
+
+@WITHOUT_SHARES
+def test_in_a_table_a_job_starts_when_a_sibling_queue_frees_the_departments_capability(policy):
+    jobs = [job("first", "a", 3), job("waits", "b", 2, submit=1), job("outside", "c", 8, submit=2)]
+    assert starts(jobs, "2x8gpu", DEPARTMENT, policy=policy) == {"first": 0, "waits": 100, "outside": 2}
+
+
+def test_in_a_table_an_urgent_job_at_the_departments_capability_evicts_within_it():
+    jobs = [job("own", "a", 2, priority=1), job("sibling", "b", 2), job("urgent", "a", 2, submit=10, priority=9)]
+    found = starts(jobs, "2x8gpu", DEPARTMENT, policy="hdrf", plugins=["DefaultPreemption"])
+    assert found == {"own": 0, "sibling": 0, "urgent": 10}
+
+
+@pytest.mark.parametrize("retry", RETRIES)
+@WITHOUT_SHARES
+def test_a_sibling_queue_does_not_take_the_capability_that_a_nominee_has_freed(policy, retry):
+    """Queue b holds nothing, so its job is tried before the nominee."""
+    running = [node("n", 16), *DEPARTMENT, *gang("one", "a", 2, 2), *gang("two", "a", 2, 2)]
+    rivals = [*gang("sibling", "b", 2, 2), *gang("urgent", "a", 2, 2, priority=1000)]
+    engine, reports = play(running, rivals, policy=policy, plugins=["DefaultPreemption"], retry=retry)
+    reports += engine.run_until("30s")
+    assert victims(reports).total() == 2
+    assert (by_job(engine.bindings)["urgent"], by_job(engine.bindings)["sibling"]) == (2, 0)
+
+
+def test_under_hdrf_a_department_deserves_at_most_the_capabilities_in_it():
+    """The department "all" may hold 4 GPUs through the lab, and 2 through queue d. So queue c gets the other 10."""
+    queues = [queue("all"), queue("lab", parent="all", capability=4), *TEAMS, queue("d", parent="all", capability=2)]
+    engine, _ = play([node("n", 16), *queues, *(gang(team, team, 16, 1) for team in "abcd")], policy="hdrf")
+    deserved = {each.name: each.deserved[GPU] for each in engine.shares().queues if each.name in set("abcd")}
+    assert deserved == {"a": 2, "b": 2, "c": 10, "d": 2}
+    assert by_job(engine.bindings) == deserved
+    assert not engine.warnings
+
+
+@WITHOUT_SHARES
+def test_why_names_the_department_and_its_remedy_starts_the_job(policy):
+    engine, _ = play([node("n", 16), *DEPARTMENT, *gang("old", "a", 3, 3)], gang("j", "b", 2, 2), policy=policy)
+    answer = engine.why("j")
+    assert answer.cause == "queue"
+    assert "queue lab would hold 5 GPUs, above its capability of 4" in str(answer)
+    (remedy,) = [each for each in answer.remedies if "raise the capability" in each.text]
+    remedy.apply(engine)
+    engine.run()
+    assert by_job(engine.bindings) == {"old": 3, "j": 2}
+
+
+def test_a_warning_says_that_a_departments_capability_is_no_limit_without_the_pre_filter():
+    config = sorted_by("HDRF", without_pre_filter="HDRF")
+    engine, _ = play([node("n", 16), *DEPARTMENT, *gang("j", "a", 6, 6)], config=config)
+    assert by_job(engine.bindings) == {"j": 6}
+    assert any("spec.capability is no limit" in each for each in engine.warnings)
