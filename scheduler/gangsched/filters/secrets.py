@@ -68,6 +68,9 @@ _KNOWN_TOKEN = re.compile(
     r"|sk-(?=[\w-]{0,40}(?:[A-Z]|[a-z\d]{16}))"  # not a name such as sk-learn-training-run
     r"|npm_|pypi-Ag|nvapi-|dckr_pat_|hv[sb]\.|SG\.)[\w.-]{16,}"
 )
+_MAY_BEGIN_NAME = ("hf_", "npm_", "sk-", "nvapi-", "SG.", "AKIA", "ASIA")
+"""The prefixes that names have too. Such a token is longer than a label, or has a long unbroken part."""
+_LONGER_THAN_WORD = re.compile(r"[a-zA-Z\d]{16}")
 _WEBHOOK_OF_CHAT = re.compile(r'(\bhooks\.[\w.-]{1,63}/|/api/webhooks/)[^\s"]+')
 _CREDENTIALS_IN_TEXT = (
     _KNOWN_TOKEN,
@@ -123,8 +126,15 @@ def is_setting(text: str) -> bool:
 
 
 def has_token_format(text: str) -> bool:
-    """Whether the text has the form of a well-known service's token, and is no name such as ``hf_hub_cache_folder``."""
-    return bool(_KNOWN_TOKEN.search(text)) and any(map(str.isupper, text[4:]))
+    """Whether the text has the form of a well-known service's token, and is no name such as ``hf_Llama-3-8B-Chat``."""
+    return any(not _is_name(found[0]) for found in _KNOWN_TOKEN.finditer(text))
+
+
+def _is_name(token: str) -> bool:
+    """Whether a text that begins like a token is in lower case, or consists of words."""
+    if not any(map(str.isupper, token[4:])):
+        return True
+    return token.startswith(_MAY_BEGIN_NAME) and len(token) <= _LONGEST_PLAIN and not _LONGER_THAN_WORD.search(token)
 
 
 def has_label_form(text: str) -> bool:
