@@ -15,8 +15,9 @@ from gangsched import Engine
 from gangsched.builder.exchange import export, import_sources
 from gangsched.builder.scenario import expand
 from gangsched.config.plugin_texts import texts_in_plugins
-from gangsched.filters.redact import _types, redacted
-from gangsched.live.client.resources import AUTOSCALER_STATUS, SNAPSHOT
+from gangsched.filters.redact import _types, redacted, type_name
+from gangsched.live.client.resources import AUTOSCALER_STATUS, RECORDED, SNAPSHOT
+from gangsched.live.recording.demand import Demand
 from gangsched.live.recording.record import Recorder
 from gangsched.manifests.reading.kinds import _by_api
 from gangsched.manifests.reading.sources import source_of
@@ -233,11 +234,10 @@ def own_kind(kind, credential):
     return obj("example.com/v1", kind, "film", {"labels": fields}, spec=spec, status=state)
 
 
-@credentials
-def test_a_dump_holds_no_credential_in_any_text_of_any_kind(serve, credential):
-    Path("render.py").write_text(PLUGIN)
-    manifests = [own_kind("Render", credential), own_kind("Budget", credential)]
-    for resource in SNAPSHOT:
+def of_every_kind(resources, credential):
+    """Objects of each resource that have the credential in every text but their identity."""
+    manifests = []
+    for resource in resources:
         head = {"apiVersion": resource.api_versions[0], "kind": resource.kind}
         of_api = in_every_text(with_markers(resource), credential)
         wanted = in_every_wanted_field(_types()[f"{resource.group}/{resource.kind}"], credential)
@@ -246,6 +246,13 @@ def test_a_dump_holds_no_credential_in_any_text_of_any_kind(serve, credential):
             manifests.append(fields | head | {"metadata": fields["metadata"] | identity})
             if resource.kind == "Event":
                 manifests[-1] |= {"type": "Warning", "involvedObject": {"kind": "Node", "name": credential}}
+    return manifests
+
+
+@credentials
+def test_a_dump_holds_no_credential_in_any_text_of_any_kind(serve, credential):
+    Path("render.py").write_text(PLUGIN)
+    manifests = [own_kind("Render", credential), own_kind("Budget", credential), *of_every_kind(SNAPSHOT, credential)]
     client = serve(*manifests)
     lists = client.fallback
     backoff = status(0, 1, 4, name=credential, status="Backoff", backoffInfo={"errorMessage": credential})
@@ -263,6 +270,22 @@ def test_a_dump_holds_no_credential_in_any_text_of_any_kind(serve, credential):
     assert (dumped.exit_code, secrets_in(dumped.stdout, dumped.stderr)) == (0, [])
     kinds = {each["kind"] for each in json.loads(dumped.stdout)["items"]}
     assert kinds == {"Snapshot", "ConfigMap", *(each["kind"] for each in manifests)}
+
+
+@credentials
+def test_a_recording_holds_no_credential_in_any_text_of_any_kind(tmp_path, monkeypatch, credential):
+    # No such object is valid, so the recorder would write none and prove nothing.
+    monkeypatch.setattr(Demand, "_changed", lambda self, ref, manifest, time: [("add", manifest)])
+    manifests = [own_kind("Budget", credential), *of_every_kind(RECORDED, credential)]
+    path = tmp_path / "r.jsonl"
+    recorder = Recorder(path, "test", CREATED, pytest.fail)
+    for each in manifests:
+        time = 1 if each["kind"] == "Job" else 0  # a Job that had ended before the start is not recorded
+        recorder.write(changed(redacted(stored(each))), time)
+    recorder.close()
+    assert secrets_in(path.read_text()) == []
+    added = [json.loads(line)["add"] for line in path.read_text().splitlines()[1:]]
+    assert {type_name(each) for each in added} >= set(map(type_name, manifests))
 
 
 def with_credential(value, credential):
@@ -317,6 +340,19 @@ def test_a_report_and_a_run_folder_hold_no_secret(tmp_path, monkeypatch):
     texts = {file.name: file.read_text(encoding="utf-8") for file in Path("out").rglob("*.*")}
     assert {"report.html", "run.json", "pods.csv", "groups.csv"} <= set(texts)
     assert "film" in texts["pods.csv"]
+    assert secrets_in(*texts.values()) == []
+
+
+def test_a_run_folder_holds_no_secret_of_any_kind_of_workload(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    machine = node("n") | {"spec": {"providerID": CREDENTIALS["login"]}}
+    manifests = with_secrets(with_credential([machine, *workloads()], f"{SECRET}-text"))
+    lines = [{"gangsched_trace": 1, "name": "test"}, *({"t": 0, "add": each} for each in manifests)]
+    Path("trace.jsonl").write_text("\n".join(map(json.dumps, lines)))
+    result = gangsched("replay", "trace.jsonl", "--out", "out/run", "--report", "out/report.html")
+    assert result.exit_code == 0, result.stderr
+    texts = {file.name: file.read_text(encoding="utf-8") for file in Path("out").rglob("*.*")}
+    assert all(name in texts["pods.csv"] for name in ("deploy", "vcjob", "lws", "ray", "torch", "spark", "tune"))
     assert secrets_in(*texts.values()) == []
 
 
