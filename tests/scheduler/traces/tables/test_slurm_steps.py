@@ -35,6 +35,23 @@ def test_a_step_belongs_to_a_job_of_its_own_cluster(tmp_path):
     assert jobs(tmp_path, "Cluster|User", "701|east|ann", "701|west|") == ["701", "701"]
 
 
+@pytest.mark.parametrize("column", ["JobName", "User"])
+@pytest.mark.parametrize(
+    ("ids", "expected"),
+    [
+        ("701 701.batch 701 702 702.batch 702.extern 702 702.1", "701 702"),
+        ("701 701.extern 701", "701"),
+        ("701 701.batch 701 701.batch", "701 701"),  # requeued
+        ("701 701.batch 701 701 701.batch 701", "701 701"),  # requeued, with a step 0 in each run
+        ("701 701 701.batch", "701 701"),  # the first run failed at its launch
+        ("701.batch 701.batch 701 701", "701 701"),  # sorted as text
+        ("701 701.batch 701 702 701.batch", "701 701 702"),  # sorted by time
+    ],
+)
+def test_the_order_of_rows_shows_a_step_if_no_column_does(tmp_path, column, ids, expected):
+    assert jobs(tmp_path, column, *(f"{each}|" for each in ids.split())) == expected.split()
+
+
 def test_a_later_row_settles_the_order_of_dates_in_a_log_with_blanked_users(tmp_path):
     path = tmp_path / "jobs.txt"
     path.write_text(
