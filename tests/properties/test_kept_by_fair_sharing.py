@@ -103,7 +103,7 @@ def reserved_beside(job, accounts, nominator):
         for name in nominator.nodes()
         for pod in nominator.nominated_pods(name)
         if (other := accounts.job_of(pod.key)) and other is not job and other.tenant is job.tenant
-        if other.priority > job.priority or pod.priority == FIRM_PRIORITY
+        if other.priority >= job.priority or pod.priority == FIRM_PRIORITY
     )
 
 
