@@ -299,7 +299,7 @@ def test_backfill_follows_the_new_duration_of_a_running_job(is_tree):
         group = make_composite_pod_group("all").min_group_count(1) if is_tree else make_pod_group("train").min_count(1)
         return group.annotation(DURATION, duration).obj()
 
-    engine = Engine(policy="easy")
+    engine = Engine(policy="easy", finish_by_duration=False)
     engine.apply(node("n1").obj(), root("10h"), make_pod("train-0").in_group("train").requests(gpu=4).obj())
     if is_tree:  # its second child is optional, and has no pods
         engine.apply(make_pod_group(name).parent("all").min_count(1).obj() for name in ("train", "extra"))
