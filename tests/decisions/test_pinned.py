@@ -11,7 +11,7 @@ def test_each_job_starts_as_pinned(route, policy):
     for job, starts in played(route, policy).items():
         assert starts == expected[job], (
             f"route {route}, policy {policy}: the first job that moved is {job}, "
-            f'from "{expected[job]}" to "{starts}". If you mean that, name it in the changelog and run: {REWRITE}'
+            f'from "{expected[job]}" to "{starts}". If you mean that, name it in UPGRADING.md and run: {REWRITE}'
         )
 
 
