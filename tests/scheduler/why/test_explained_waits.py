@@ -70,7 +70,8 @@ def test_a_session_explains_a_bound_pod_as_if_it_were_not_there(meta):
 
 
 def test_a_session_puts_the_best_node_first_and_counts_the_refusals():
-    engine = loaded(node("a"), node("b"), pod("old", 0, 16, nodeName="a"), pod("p", **VOLCANO), pod("q", 9, **VOLCANO))
+    waiting = pod("p", **VOLCANO), pod("q", 9, **VOLCANO)
+    engine = loaded(node("a"), node("b"), pod("old", 0, 16, nodeName="a"), *waiting, config=conf())  # it spreads
     best, second = engine.explain("p").nodes
     assert (best.node, second.node, best.total) == ("b", "a", sum(score.weighted for score in best.scores))
     assert engine.explain("q").message == f"0/2 nodes are unavailable: 2 Insufficient {GPU}."

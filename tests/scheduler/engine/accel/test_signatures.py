@@ -4,6 +4,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched_framework.api import Columns, filter_by_class, unresolvable
+from tests.scheduler.why.manifests import conf
 
 
 def node(name, *images):
@@ -36,7 +37,7 @@ def test_images_that_no_node_holds_share_a_column():
 
 @pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
 def test_an_image_counts_once_a_node_holds_it(scheduler):
-    engine = Engine()
+    engine = Engine(conf())  # without binpack, Volcano spreads as kube-scheduler does
     first = placed(engine, node("a"), node("b"), pod("x", "x:1", scheduler), pod("y", "y:1", scheduler))
     assert first == {"x": "a", "y": "b"}
     found = placed(engine, node("a", "x:1"), node("b", "y:1"), pod("p", "y:1", scheduler), pod("q", "x:1", scheduler))
