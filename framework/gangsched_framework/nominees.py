@@ -13,6 +13,14 @@ from gangsched_framework.handle import Nominations
 from gangsched_framework.state.hierarchy import FIRM_PRIORITY
 
 
+def with_reserved(request: Vector, reserved: Vector) -> Vector:
+    """Add what nominated pods have reserved of a limit, but only in the resources that the request names."""
+    if not reserved:
+        return request
+    totals = plus(request, reserved)
+    return tuple(total if own else 0 for own, total in zip(request, totals, strict=False))
+
+
 @define(eq=False)
 class Nominees:
     accounts: Accounts
