@@ -14,7 +14,8 @@ from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
 from gangsched.experiments.judging.sizes import size_unit
-from gangsched.experiments.report.charts import POINTS, Chart, Floats, end_of, middles, short, span_means, time_unit
+from gangsched.experiments.report.charts import POINTS, Floats, end_of, middles, short, span_means, time_unit
+from gangsched.experiments.report.figure import Chart
 from gangsched.experiments.run import Run
 from gangsched.replay.results.causes.text import present
 
@@ -91,7 +92,7 @@ def causes_over_time(runs: Sequence[Run], labels: Sequence[str], start: float, e
     return figure
 
 
-def _panels(runs: int, rows: int) -> tuple[Figure, list[list[Any]]]:
+def _panels(runs: int, rows: int) -> tuple[Chart, list[list[Any]]]:
     """A column of panels for each run. Further runs continue in a block below."""
     across = min(runs, _MOST_ACROSS)
     blocks, block_height = -(-runs // across), _TITLE + rows * _PANEL + _AXIS
@@ -126,15 +127,13 @@ def _stack(axes: Any, run: Run, key: str, colours: Mapping[str, str], edges: Flo
     axes.stackplot(middles(edges) / seconds, means, colors=list(colours.values()), linewidth=0)
 
 
-def _legend(figure: Figure, colours: Sequence[tuple[str, str]], place: Any) -> None:
+def _legend(figure: Chart, colours: Sequence[tuple[str, str]], place: Any) -> None:
     if not colours:
         return
     handles = [Patch(color=colour) for _, colour in colours]
     labels = [short(name, 24) for name, _ in colours]
     in_a_row = len(labels) if sum(len(label) + 7 for label in labels) < 130 else 5
-    legend = figure.legend(handles, ["name"] * len(labels), loc=place, ncols=in_a_row, frameon=False, handlelength=1)
-    for text, label in zip(legend.get_texts(), labels, strict=True):
-        text.set_text(label)  # set afterwards, as matplotlib may drop a label that starts with an underscore
+    figure.add_legend(handles, labels, columns=in_a_row, loc=place, handlelength=1)
 
 
 # --- who ran where ----------------------------------------------------------------------------------------------------

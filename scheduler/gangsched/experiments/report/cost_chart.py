@@ -11,7 +11,8 @@ from gangsched.experiments.judging.cheapest import Choice, Judged
 from gangsched.experiments.judging.goals import Goal
 from gangsched.experiments.judging.headline import headline_of
 from gangsched.experiments.judging.metrics import METRICS, metric_named
-from gangsched.experiments.report.charts import Chart, short, time_unit
+from gangsched.experiments.report.charts import short, time_unit
+from gangsched.experiments.report.figure import Chart
 from gangsched.experiments.text.cheapest_text import Names, measured, title_of
 
 _MOST_PANELS = 6
