@@ -196,6 +196,21 @@ def test_a_gang_that_grows_does_not_evict_itself(hourly):
     assert engine.evicted == {}
 
 
+# --- the loop over arrivals -------------------------------------------------------------------------------------------
+
+
+def test_the_guides_victims_return_only_with_their_owner():
+    def outcomes(program):
+        names = {}
+        exec(program, names)
+        victims = {row["id"] for row in names["result"].evictions}
+        return {job["outcome"] for job in names["result"].whole_jobs if job["id"] in victims}
+
+    (program,) = blocks("guides/embedding.md#simulate-arrivals", "python")
+    assert outcomes(program) == {"succeeded"}
+    assert outcomes(program.replace('.owner("ReplicaSet", name)', "")) == {"failed"}
+
+
 # --- benchmarking -----------------------------------------------------------------------------------------------------
 
 
