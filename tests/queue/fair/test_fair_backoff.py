@@ -186,6 +186,18 @@ def test_a_lone_pod_whose_backoff_is_over_leaves_the_order_of_early_pops():
     assert core.peek() is None
 
 
+def test_a_search_for_a_borrower_in_activeq_does_not_cost_a_pod_its_early_pop():
+    """Queue a deserves at most 5 GPUs. A loan covers p, which is backing off, but not the pod that stays in activeQ."""
+    pods = lone_pod("p", "a", gpus=6), lone_pod("held", "a", gpus=99), lone_pod("rival", "b", gpus=99)
+    engine = engine_with(node("n", 4), node("m", 4), queue("a"), queue("b"), *pods, config=SORTS["proportion"])
+    core = engine.core
+    core.step()
+    core.add(node("large", 6))
+    core.delete(node("m", 4))
+    assert [each.key.name for each in core.queue.state().backoff] == ["p"]
+    assert [core.queue.peek(), core.queue.peek()] == [core.pod("default/p").entity_key] * 2
+
+
 def test_the_head_comes_with_its_jobs_key():
     """The accelerator that skips retries compares it with the keys of the trees that it holds."""
     core = limited_to(8, lone_pod("p", "a")).core
