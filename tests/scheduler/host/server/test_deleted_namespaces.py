@@ -62,7 +62,7 @@ def test_a_namespace_that_a_server_would_not_delete_keeps_its_pods(name):
     assert engine.bindings == {f"{name}/bare": "a"}
 
 
-def test_a_trace_deletes_the_contents_itself():
+def test_a_trace_may_still_delete_the_contents_itself():
     events = {"t": 0, "add": [node("a"), TEAM, *inside("team", pod("bare"))]}, {"t": 5, "delete": TEAM}
     trace = [{"gangsched_trace": 1}, *events, {"t": 90, "delete": "pod/team/bare"}]
-    assert [len(engine_at(trace, time, quiet=True).bindings) for time in ("1m", "2m")] == [1, 0]
+    assert [len(engine_at(trace, time, quiet=True).bindings) for time in ("4s", "1m", "2m")] == [1, 0, 0]
