@@ -151,3 +151,16 @@ def test_the_configuration_for_drf_without_priorities_serves_a_queue_by_arrival(
 
     assert starts(policy="drf") == [0, 200, 100]
     assert starts(config=config) == [0, 100, 200]
+
+
+def test_the_configuration_for_volcano_without_binpack_spreads_small_pods():
+    steps = (Path(__file__).parents[2] / "UPGRADING.md").read_text(encoding="utf-8")
+    section = steps.partition("### Volcano without binpack")[2]
+    config = yaml.safe_load(section.split("```")[1].removeprefix("yaml"))
+    jobs = [{"submit": 10 * at, "duration": 100, "gpus": 1, "cpu": 4} for at in range(3)]
+
+    def nodes_used(**options):
+        return len({pod["node"] for pod in replay_trace(jobs, "3x8gpu,cpu=32", quiet=True, **options).pods})
+
+    assert nodes_used(config=config) == 3
+    assert nodes_used(policy="volcano") == 1
