@@ -1,4 +1,8 @@
-"""predicates: the node's pod limit and kube-scheduler's filters. The actions check resources themselves."""
+"""predicates: the node's pod limit and kube-scheduler's filters. The actions check resources themselves.
+
+The volumes and devices that it chooses for a pod that waits for its victims to stop stay reserved until the session
+ends.
+"""
 
 from __future__ import annotations
 
