@@ -2,6 +2,22 @@
 
 To make one, set the attribute or define the method on your class; do not inherit from these protocols. A false promise
 gives wrong placements without an error.
+
+A subclass loses an inherited shortcut if it or a mixin overrides a method that the shortcut stands for. ``config view``
+lists each loss. If the override changes no answer, repeat the shortcut in your class, and otherwise write your own.
+These shortcuts stand for other methods, the first two in any class and the others in a built-in plugin:
+
+- ``columns`` for ``pre_filter``, ``filter``, ``pre_score``, ``score`` and ``normalize_score``;
+- ``score_pods`` for ``score_placement``;
+- ``applies_to`` for the same methods as ``columns``, and for ``reserve``, ``permit`` and ``pre_bind``;
+- ``binds_always`` for ``bind``;
+- ``ignores_requests`` for ``columns``;
+- the ``clears`` and ``rests_on`` of ``judges_pod_alone`` for ``pre_filter``;
+- ``keeps_to_placement`` for ``generate_placements``, ``placement_feasible`` and ``score_placement``;
+- ``pre_enqueue_scope`` for ``pre_enqueue``.
+
+DefaultPreemption's failures are cached because it reads no clock. A subclass that overrides ``victims`` or
+``why_not_eligible`` loses that, and cannot get it back.
 """
 
 from __future__ import annotations
@@ -16,7 +32,10 @@ from gangsched_framework.pod_spec import PodSpec
 
 @runtime_checkable
 class DeclaresInertPoints(Plugin, Protocol):
-    """Lists the extension points, such as ``preFilter``, where the plugin does nothing. It is not called there."""
+    """Lists the extension points, such as ``preFilter``, where the plugin does nothing. It is not called there.
+
+    CapacityScheduling does so for Reserve. If a subclass overrides a method of such a point, the engine calls it.
+    """
 
     @property
     def inert(self) -> tuple[str, ...]: ...
@@ -63,6 +82,9 @@ class JudgesPodAlone(PreFilterPlugin, Protocol):
     """A PreFilter plugin that reads only the pod and the usage of queues, such as a quota check.
 
     It reads no nodes, writes no cycle state and has no Filter. The engine calls it first and can still use columns.
+
+    ``clears`` and ``rests_on`` are optional. With the first, the engine may skip ``pre_filter``, and with the second it
+    caches failures.
     """
 
     @property
@@ -94,6 +116,8 @@ class KeepsToPlacement(Plugin, Protocol):
       score without the pods' nodes. It normalises from the scores alone.
     - A PlacementFeasible plugin ignores the pods on nodes. Placing one more child never changes whether it stops the
       group.
+
+    The engine then caches the results, and skips retries.
     """
 
     @property
@@ -173,6 +197,13 @@ class Stateless(Plugin, Protocol):
     objects of the plugin's ``custom_kinds``. A ``normalize_score`` depends only on its arguments. The engine then
     caches the answers, and a replay skips more retries. Only ``stateless = True`` counts, and only if ``locality`` is
     absent or ``node``. ``testing.check_declarations`` tests this promise.
+
+    ``pre_filter``, ``pre_score`` and ``normalize_score`` still run for every pod. A ``filter`` or ``score`` that writes
+    to the cycle state is not cached.
+
+    If the plugin has no ``pre_filter`` or ``pre_score``, the engine also skips racks that cannot win, and children that
+    a turn does not reach. It does the same for a plugin with columns. With ``--causes``, a replay still retries a job
+    that your Filter might reject.
     """
 
     @property

@@ -1,6 +1,9 @@
 """Warns of a module beside a plugin file that was edited after it ran, because Python keeps its old code.
 
 Loading it again would lose what the program has set in it, and a module that registers a metric would fail.
+
+The warning goes to the logger ``gangsched``, even in a replay. If the program imported the module itself, only the
+edits after the first load of the plugin file are noticed.
 """
 
 from __future__ import annotations
