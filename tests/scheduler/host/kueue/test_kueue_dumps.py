@@ -233,6 +233,17 @@ def test_a_waiting_workload_without_its_job_takes_quota_by_its_own_minimum():
     assert free(engine) == 0
 
 
+def test_a_pod_that_the_user_adds_to_an_admitted_job_does_not_get_the_job_evicted():
+    owner, workload, running = admitted_job("a", 1)
+    added = {
+        **running,
+        "metadata": {"name": "a-more", "ownerReferences": running["metadata"]["ownerReferences"]},
+        "spec": {**running["spec"], "nodeName": ""},
+        "status": {},
+    }
+    assert after(cluster(queue("x", 1), owner, workload, running, added)) == {"a": 2}
+
+
 # --- timers -----------------------------------------------------------------------------------------------------------
 
 

@@ -130,6 +130,18 @@ def test_nothing_grows_while_objects_come_and_go(name):
     assert [path for path in sizes[3] if sizes[0][path] < sizes[1][path] < sizes[2][path] < sizes[3][path]] == []
 
 
+@pytest.mark.parametrize("phase", ["Succeeded", "Failed"])
+def test_the_note_that_a_pod_was_written_by_hand_ends_with_the_pod(phase):
+    engine = Engine()
+    written = pod("j-a", meta=owned_by("batch/v1", "Job", "j"))
+    engine.apply(node("n"), written)
+    engine.run()
+    notes = engine.decoder.context.facts["written by hand"]
+    assert len(notes) == 1
+    engine.apply({**written, "spec": {**written["spec"], "nodeName": "n"}, "status": {"phase": phase}})
+    assert not notes
+
+
 def test_a_sweep_remembers_an_owner_whose_finished_pod_still_exists():
     def finished_pod_of(owner):
         return dumped(pod(f"{owner}-x", meta=owned_by("batch/v1", "Job", owner), nodeName="n"), phase="Succeeded")

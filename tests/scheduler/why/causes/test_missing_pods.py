@@ -209,3 +209,14 @@ def test_no_controller_or_cluster_is_blamed_for_a_pod_that_the_user_has_written(
     assert answer.remedies[0].text.startswith("add 1 node")
     assert "not created" not in " ".join(answer.details)
     assert loaded(*manifests, node("more")).why("job/j").cause is None
+
+
+def test_a_written_pod_stays_the_users_when_it_is_applied_again_or_replaced():
+    meta = owned_by("batch/v1", "Job", "j")
+    written = pod("j-b", meta=meta)
+    engine = loaded(node("n"), node("m"), dumped(pod("j-a", meta=meta, nodeName="n"), phase="Running"), written)
+    engine.apply(written)
+    engine.run()
+    engine.evict("pod/j-b")
+    engine.delete("node/m")
+    assert engine.why("job/j").cause == "capacity"
