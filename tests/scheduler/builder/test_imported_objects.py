@@ -145,3 +145,25 @@ def test_a_pod_without_a_name_is_listed_by_its_prefix():
 def test_a_bad_quantity_gets_examples_and_no_regular_expression():
     problem = answer("import", {"files": [{"name": "in.json", "text": as_list([pod("p", cpu="two")])}]})["problem"]
     assert problem["message"].endswith('found text "two", but expected a quantity such as 2, 500m or 1.5Gi')
+
+
+APART = {"labelSelector": {"matchLabels": {"app": "cart"}}, "topologyKey": "kubernetes.io/hostname"}
+RULES = [{**APART, "labelSelector": {"matchLabels": {"app": "other"}}}, APART]
+"""Only the second one blocks, so the remedy removes a part of a list."""
+
+
+@pytest.mark.parametrize(
+    ("cpu", "spec", "words"),
+    [
+        ("2100m", {}, "lower the cpu request"),
+        (1, {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": RULES}}}, "remove"),
+    ],
+)
+def test_a_remedy_that_lowers_a_copys_request_or_removes_its_rule_can_be_applied(cpu, spec, words):
+    host, model = imported(
+        kubectl_get(dumped_node("big"), running_pod("cart", "big", [cpu], {"labels": {"app": "cart"}}))
+    )
+    rows = [host, model, copy_of(model, count="1", extra=yaml.safe_dump({"spec": spec}))]
+    why = ask("why", rows, name="pod/shop/single-pod-0")
+    remedy = next(each for each in why["remedies"] if each["text"].startswith(words))
+    assert result(remedy["rows"]) == {"shop/cart": "big", "shop/single-pod-0": "big"}
