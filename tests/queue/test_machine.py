@@ -280,7 +280,7 @@ def test_stories_with_many_attempts(seed, monkeypatch):
         story.all_tell_the_same_story()
 
 
-@pytest.mark.xfail(reason="only without scopes does the arrival check the tree again; see limits.md")
+@pytest.mark.xfail(reason="only without scopes does the arrival check the tree again; see EntityState.rejected_by")
 def test_a_lone_pods_arrival_gives_a_replaced_member_its_rejector_whatever_the_scopes():
     clusters = Cluster(), Cluster(scoped=False)
     for cluster in clusters:
