@@ -102,7 +102,12 @@ def _preempt(
 
 
 def _not_eligible(session: Session, task: TaskInfo, *, is_untried: bool) -> Refusal | None:
-    """Volcano's taskEligibleToPreempt: a nominated pod waits for its node unless a predicate now refuses it."""
+    """Volcano's taskEligibleToPreempt: a nominated pod waits for its node unless a predicate now refuses it.
+
+    After such a refusal, or if its queue is at its limit (``is_untried``), the pod may preempt again once no pod of
+    lower priority is terminating on that node. If no eviction could cure the refusal, as with a taint, it may preempt
+    at once.
+    """
     if task.pod.preemption_policy == "Never":
         return NEVER
     name = task.pod.status.nominated_node_name

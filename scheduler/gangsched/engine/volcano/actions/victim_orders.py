@@ -1,8 +1,9 @@
 """The orders in which preempt and reclaim show a node's candidates to the plugins.
 
 A plugin with a budget spends it on the first candidates: gang allows a job's first tasks, and proportion a queue's.
-Volcano draws a new order in each session, so it finds its victims sooner or later. We try the order by name, and then
-a few orders that follow from the candidates' sizes.
+Volcano draws a new order in each session, so it finds its victims sooner or later. We try the order by name, and for
+reclaim its reverse. If the task still has no room, we try up to ten more orders in the same session. They begin with
+the optional tasks that free the most, and then with those of other sizes or roles.
 """
 
 from __future__ import annotations
