@@ -23,7 +23,8 @@ def as_of_2_0(folder):
 
 
 @pytest.mark.parametrize("is_old", [False, True])
-def test_eight_gpus_on_the_eleventh_day_are_a_mean_of_eight(is_old):
+def test_eight_gpus_on_the_eleventh_day_are_a_mean_of_eight(is_old, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     replay_trace([{"submit": 10 * DAY, "duration": DAY, "gpus": 8}], "2x8gpu", policy="drf", out="run", quiet=True)
     if is_old:
         as_of_2_0("run")

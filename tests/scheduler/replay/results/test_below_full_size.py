@@ -68,7 +68,9 @@ def test_an_unfinished_job_counts_up_to_the_end():
     assert figures(replay) == (None, 0, HOUR, HOUR / 2)
 
 
-def test_a_folder_that_lacks_that_time_says_so():
+def test_a_folder_that_lacks_that_time_says_so(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
     def warns():
         return any("the delay of an elastic job without a gang" in text for text in read_run("run").warnings)
 
