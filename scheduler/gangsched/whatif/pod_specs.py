@@ -1,8 +1,7 @@
 """Compares the pod specs of a written workload with those that an API server has stored, field by field.
 
-Only the fields that the written one states count. What only the cluster has may be a default, or come from a webhook or
-``kubectl set env``, and would stay. So a removed field is missed. A stated field that the server prunes, because its
-gate is off, or that a webhook overwrites in the workload itself, looks like a change.
+Only the fields that the written one states count here, and ``removed_fields.py`` judges the others. A stated field that
+the server prunes, because its gate is off, or that a webhook overwrites in the workload itself, looks like a change.
 """
 
 from __future__ import annotations

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gangsched.documents.columns import counted
 from gangsched.manifests.dumps.common_fields import controller_of
+from gangsched.manifests.dumps.template_fields import LAST_APPLIED
 from gangsched.manifests.kueue.store import is_of_kueue
 from gangsched.manifests.kueue.workload import WorkloadView
 from gangsched.manifests.reading.context import Context
@@ -28,7 +29,6 @@ from gangsched_framework.errors import InputError
 from gangsched_framework.objects import ClusterObject, Pod, PodGroup
 from gangsched_framework.task_minimums import task_of
 
-_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _DEEPEST = 4
 """The most owners above a pod. The bound ends a cycle of ownerReferences."""
 _SMALLER_GANGS = (
@@ -64,7 +64,7 @@ def workload_event(kinds: WorkloadKinds, time: int, line: int, manifest: Raw) ->
 
 def _as_submitted(kinds: WorkloadKinds, manifest: Raw) -> Raw:
     """The workload without what the cluster wrote: its status, which counts its retries, and Kueue's ``suspend``."""
-    own = {name: text for name, text in _mapping(manifest, "metadata", "annotations").items() if name != _LAST_APPLIED}
+    own = {name: text for name, text in _mapping(manifest, "metadata", "annotations").items() if name != LAST_APPLIED}
     named = identity_in(manifest)
     meta = {"name": named.name, "namespace": named.namespace, "labels": _labels(manifest), "annotations": own}
     kind = kinds.of_manifest(manifest)
