@@ -68,6 +68,21 @@ def test_it_takes_no_step_until_it_is_resumed(stuck, route):
     assert counts(then(engine, deployment("v2"))) == {"v2": 3}
 
 
+@pytest.mark.parametrize("route", [lambda engine: engine, Engine.fork, reloaded], ids=["engine", "fork", "checkpoint"])
+@pytest.mark.parametrize(("more_nodes", "left"), [(2, {"v1": 3, "v2": 2, "v2 waits": 1}), (3, {"v2": 3})])
+def test_the_old_pods_go_during_a_pause_once_all_new_ones_are_ready(route, more_nodes, left):
+    limits = {"surge": 3, "unavailable": 0}
+    engine = then(ran(*nodes(3), deployment("v1")), deployment("v2", **limits))
+    engine = route(then(engine, deployment("v2", paused=True, **limits)))
+    assert counts(then(engine, *nodes(more_nodes, first=3))) == left
+
+
+def test_whatif_completes_the_paused_rollout_of_one_replica():
+    revisions = (deployment("v1", 1), ["n0"]), (deployment("v2", 1, paused=True), [""])
+    answer = ran(*map(dumped, nodes(1)), *dumped_deployment(*revisions)).whatif(add_nodes=1)
+    assert answer.document()["rollouts"][0]["summary"] == "Its rollout completes."
+
+
 @pytest.mark.parametrize("stuck", [stuck_engine, stuck_dump])
 def test_a_paused_rollout_scales_in_proportion(stuck):
     """Six replicas and a surge of two make eight pods, of which three quarters are old."""
