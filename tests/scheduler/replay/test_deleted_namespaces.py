@@ -3,9 +3,11 @@
 import pytest
 
 from gangsched import replay_trace
+from tests.call_counts import lines_of
 from tests.scheduler.why import manifests
 
 NAMESPACE = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "lab"}}
+OF_DELETIONS = ("Client.", "Targets.", "NamespaceContents.", "Workloads.adopted")
 
 
 def timed(seconds):
@@ -82,3 +84,18 @@ def test_a_recording_shows_each_deletion_itself():
 
 def test_without_the_deletion_they_run_to_their_ends():
     assert [finished for _, finished, _ in ends(replayed())] == [100, 100, 5, 100]
+
+
+def test_a_deletion_costs_no_more_with_a_longer_backlog():
+    def lines(backlog, deletions):
+        events = [{"gangsched_trace": 1}]
+        for number in range(backlog):
+            name = f"lab-{number}"
+            inside = [manifests.with_meta(each, namespace=name) for each in (job("train"), manifests.quota(8))]
+            events.append({"t": 0, "add": [NAMESPACE | {"metadata": {"name": name}}, *inside]})
+        events += ({"t": 1 + number, "delete": f"namespace/lab-{number}"} for number in range(deletions))
+        by_function = lines_of(lambda: replay_trace(events, "1x8gpu", policy="fifo", until="10s", quiet=True))
+        return sum(count for name, count in by_function.items() if name.startswith(OF_DELETIONS))
+
+    short, long = (lines(backlog, 5) - lines(backlog, 1) for backlog in (10, 40))
+    assert 0 < long < 1.1 * short

@@ -36,6 +36,17 @@ def test_nothing_of_a_deleted_namespace_stays(target):
     assert len(then(engine, TEAM, *contents("team")).bindings) == 4
 
 
+@pytest.mark.parametrize("others", [0, 100])
+def test_a_later_deletion_finds_what_has_come_since_the_first(others):
+    engine = then(ran(node("a")), Namespace("first"))
+    engine.delete(Namespace("first"))
+    then(engine, TEAM, *contents("team"), *(pod(f"other-{number}", 9) for number in range(others)))
+    engine.delete(TEAM)
+    world = engine.core.world
+    assert [*world.resource_quotas, *world.disruption_budgets, *world.forest.groups()] == []
+    assert (len(engine.cluster.jobs), engine.api_server.workloads.applied) == (others, {})
+
+
 def test_whatif_gives_the_nodes_of_a_dumps_namespace_to_a_waiting_job():
     (running,) = inside("team", pod("bare", nodeName="a"))
     engine = ran(dumped(node("a")), dumped(TEAM), dumped(running, phase="Running"), dumped(pod("other")))
