@@ -14,9 +14,10 @@ from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
 from gangsched.experiments.judging.sizes import size_unit
-from gangsched.experiments.report.charts import POINTS, Floats, end_of, middles, short, span_means, time_unit
+from gangsched.experiments.report.charts import POINTS, Floats, middles, short, span_means, time_unit
 from gangsched.experiments.report.figure import Chart
 from gangsched.experiments.run import Run
+from gangsched.experiments.share_periods import end_of
 from gangsched.replay.results.causes.text import present
 
 _MOST_ACROSS = 4
@@ -147,7 +148,7 @@ def _stays_of(run: Run, counted: str) -> _Stays:
         job = jobs[pod["job"]]
         return {"gpus": pod["gpus"], "cpus": (job.get("cpus") or 0) / (job["pods"] or 1), "pods": 1}[counted] or 0
 
-    times = np.array([(pod["bound"], end_of(pod, run), amount(pod)) for pod in pods], float).reshape(-1, 3)
+    times = np.array([(pod["bound"], end_of(pod, run.end), amount(pod)) for pod in pods], float).reshape(-1, 3)
     queues = [str((run.job_of(pod) or jobs[pod["job"]])["queue"]) for pod in pods]
     return _Stays([pod["node"] for pod in pods], queues, *times.T)
 
