@@ -74,10 +74,61 @@ def test_a_loop_over_arrivals_ends_its_jobs():
 
 def test_run_alone_shows_what_starts():
     engine = cluster()
-    engine.run_until("1h")  # nothing has a duration yet
+    engine.advance("1h")
     engine.apply(gang("a", "10m"), gang("b", "10m"))
     engine.run()
     assert running(engine) == {"a"}
+
+
+def test_jobs_that_all_arrive_after_the_only_run_until_end(tmp_path):
+    engine = cluster()
+    engine.run_until(0)
+    for each in (*copies_of(engine, tmp_path), engine):
+        starts = watch(each)
+        each.apply(gang("a", "10m"), gang("b", "10m"))
+        each.run_ready()
+        each.advance("1m")
+        each.run()
+        assert starts == {"a": 0, "b": 600}
+
+
+def test_run_counts_a_duration_that_a_callback_has_stated_since_run_until():
+    engine = cluster()
+    engine.run_until(0)
+    jobs = [pod("a", "10m")]
+    engine.on_report.append(lambda report: jobs and engine.apply(jobs.pop()))
+    engine.apply(make_pod("first").obj())
+    engine.run_ready()
+    engine.run()
+    assert (engine.now, running(engine)) == (600 * SECOND, {"first"})
+
+
+def test_run_until_without_durations_lets_jobs_gather_across_an_advance():
+    engine = cluster()
+    engine.run_until("1h")
+    engine.apply(make_pod("p").obj())
+    engine.advance("1h")
+    assert engine.bindings == {}
+
+
+@pytest.mark.parametrize(
+    "move",
+    [
+        Engine.run_until,
+        lambda engine, time: engine.run_until(time, jump=True),
+        lambda engine, time: engine.advance(f"{time - engine.now}ns"),
+    ],
+)
+@pytest.mark.parametrize(("choice", "expected"), [(None, {"a": 0, "b": 600, "c": 660}), (False, {"a": 0})])
+def test_a_host_that_sleeps_until_next_due_ends_its_jobs(move, choice, expected):
+    engine = cluster(finish_by_duration=choice)
+    starts = watch(engine)
+    engine.apply(gang("a", "10m"), gang("b", "1m"), gang("c", "5m"))
+    engine.run_ready()
+    for _ in range(10):
+        if (due := engine.next_due()) is not None:
+            move(engine, due)
+    assert (starts, engine.next_due()) == (expected, None)
 
 
 def test_a_duration_that_the_events_of_a_call_state_counts():
@@ -104,10 +155,12 @@ def test_a_job_that_was_bound_earlier_has_run_since_its_binding():
     assert starts == {"b": 600}
 
 
-def test_a_jump_does_not_make_durations_count():
+@pytest.mark.parametrize(("time", "after_run"), [("599s", {"a"}), ("600s", set())])
+def test_a_jump_makes_durations_count_only_if_it_reaches_one(time, after_run):
     engine = with_a_running_and_b_waiting()
-    engine.run_until("1h", jump=True)
-    assert running(engine) == {"a"}
+    engine.run_until(time, jump=True)
+    engine.run()
+    assert running(engine) == after_run
 
 
 @pytest.mark.parametrize(("seconds", "after_run"), [(599, {"a"}), (600, set())])
@@ -125,6 +178,21 @@ def test_jobs_gather_across_an_advance_while_nothing_runs():
     engine.apply(pod("short", "10m"))
     engine.run()
     assert running(engine) == {"short"}
+    assert not engine.warnings
+
+
+@pytest.mark.parametrize(
+    ("choice", "expected"), [(None, {"a": 1200}), (True, {"a": 0, "b": 600, "c": 1200}), (False, {"a": 1200})]
+)
+def test_a_loop_of_only_advance_and_apply_is_told_to_choose(choice, expected):
+    engine = cluster(finish_by_duration=choice)
+    starts = watch(engine)
+    for name, gap in (("a", "0s"), ("b", "10m"), ("c", "10m")):
+        engine.advance(gap)
+        engine.apply(gang(name, "10m"))
+    engine.run()
+    assert starts == expected
+    assert any("pass finish_by_duration=True" in each for each in engine.warnings) == (choice is None)
 
 
 @pytest.mark.parametrize("is_gang", [False, True])
