@@ -154,3 +154,33 @@ def test_a_warning_says_that_a_departments_capability_is_no_limit_without_the_pr
     engine, _ = play([node("n", 16), *DEPARTMENT, *gang("j", "a", 6, 6)], config=config)
     assert by_job(engine.bindings) == {"j": 6}
     assert any("spec.capability is no limit" in each for each in engine.warnings)
+
+
+@WITHOUT_SHARES
+def test_no_warning_calls_a_parent_unheeded_whose_capability_binds(policy):
+    engine, _ = play([node("n", 16), *DEPARTMENT, *gang("j", "a", 6, 1)], policy=policy)
+    assert by_job(engine.bindings) == {"j": 4}
+    assert not engine.warnings
+
+
+@pytest.mark.parametrize("policy", ["drf", "fairshare"])
+def test_a_warning_names_the_weight_of_a_limited_department_and_its_advice_keeps_the_limit(policy):
+    """By its weight, the lab would get 12 of 16 GPUs, and its capability leaves it 10."""
+    cluster = [node("n", 16), queue("lab", weight=3, capability=10), *TEAMS]
+    jobs = [*gang("a", "a", 16, 1), *gang("c", "c", 16, 1)]
+    engine, _ = play([*cluster, *jobs], policy=policy)
+    (warning,) = engine.warnings
+    assert warning.startswith("Queue/a: the spec.weight of its parent lab is not honoured")
+    assert "--policy hdrf" in warning
+
+    engine, _ = play([*cluster, *jobs], policy="hdrf")
+    assert by_job(engine.bindings) == {"a": 10, "c": 6}
+    assert not engine.warnings
+
+
+def test_only_the_queues_outside_a_limited_department_are_warned_of_their_parent():
+    jobs = [*gang("a", "a", 2, 2), *gang("d", "d", 2, 2)]
+    engine, _ = play([node("n", 16), *DEPARTMENT, queue("d", parent="ads"), *jobs], policy="drf")
+    (warning,) = engine.warnings
+    assert warning.startswith("Queue/d: spec.parent is not honoured")
+    assert "more)" not in warning
