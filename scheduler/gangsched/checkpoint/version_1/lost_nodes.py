@@ -27,7 +27,7 @@ def follow_lost_nodes(core: Scheduler, server: ApiServer) -> None:
     context.withdraw(_OF_TAINTS)
     losses = server.controllers.node_losses
     for name in _deleted_nodes(core, server, named):
-        losses.note_deleted(name)
+        losses.start_countdown(name)
     for node in list(core.world.nodes.values()):
         tainted = following_readiness(None, node)
         if tainted is not node:

@@ -211,9 +211,10 @@ def test_a_late_clock_counts_a_job_from_the_start_of_its_last_pod_and_never_from
 
 
 @pytest.mark.parametrize("of", ["", "g"], ids=["a pod", "a gang"])
-def test_work_keeps_its_speed_when_its_node_is_deleted(of):
+def test_work_keeps_its_speed_when_its_node_is_deleted_in_a_history(of):
     work = [group(minimum=1), member("p")] if of else [alone()]
     engine = at(started(NODES[0], work, speeds=Speeds([SpeedRule((), (), (2, 1))])).fork(), 10)
+    engine.api_server.controllers.node_losses.is_on = False  # or the work would stop
     engine.delete("node/a")
     engine.apply(evolve(engine.cluster.pods["default/p"], labels={"updated": "yes"}))
     assert ends(engine) == {"p": 50}

@@ -38,8 +38,8 @@ def test_it_succeeds_although_some_of_its_pods_stay(kind, timed, staying, gangs)
 
 def test_an_elastic_job_succeeds_without_the_pod_that_it_has_lost():
     row = row_of([workers(4, ELASTIC)], 4, {"t": 60, "delete": "node/n1"})
-    # The pod goes at 100, and the other three do the remaining 900 seconds of four.
-    assert story(row) == (0, 0, 1300, "succeeded")
+    # The pod stops working at 60, and the other three do the remaining 940 seconds of four.
+    assert story(row) == (0, 0, pytest.approx(60 + 940 * 4 / 3), "succeeded")
 
 
 def test_an_elastic_job_succeeds_after_a_scale_down():
