@@ -33,11 +33,12 @@ class InSessions:
 
 
 @pytest.mark.parametrize("route", ["fork", "checkpoint", "old checkpoint", "its config"])
-def test_an_unchanged_configuration_keeps_every_option(route, tmp_path):
+def test_an_unchanged_configuration_keeps_every_option(route, tmp_path, monkeypatch):
     first = Engine(KUBE, **OPTIONS)
     engine = Engine(first.config) if route == "its config" else first.fork()
     if route == "old checkpoint":
         engine.config = evolve(engine.config, overrides=None)
+        monkeypatch.setattr("gangsched.checkpoint.file.VERSION", 2)
     if "checkpoint" in route:
         engine.save(tmp_path / "saved")
         engine = Engine.load(tmp_path / "saved")

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from gangsched.engine.scheduler import Scheduler
 from gangsched.host.api_server import ApiServer
-from gangsched.host.node_losses import OF_LOST_NODE, following_readiness
+from gangsched.host.node_losses import OF_LOST_NODE
+from gangsched.host.node_taints import following_readiness
 from gangsched.host.server.server_objects import uid_on_server
 from gangsched_framework.objects import Node
 
