@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 
 from gangsched import Engine, replay_trace
+from tests import kueue_manifests as kueue
+from tests.dump_manifests import dumped
 from tests.pool_manifests import pool
 from tests.scheduler.host.running import app, at, lasting, places, ran, then
 from tests.scheduler.why import manifests
@@ -131,6 +133,21 @@ def test_a_pool_removes_the_node_and_so_ends_the_wait(workload):
     assert engine.cluster.pods[key].uid != uid
 
 
+def test_kueue_lets_the_replacement_in_if_it_admits_the_job_in_the_same_instant():
+    def host(ready):
+        manifest = kueue.host("b1-r1-h1")
+        manifest["status"]["conditions"] = [{"type": "Ready", "status": ready}]
+        return manifest
+
+    waiting = kueue.job("j", "q", podReplacementPolicy="Failed")
+    engine = ran(host("True"), kueue.topology(), kueue.placing_flavor(), *kueue.queue("q", 4), waiting)
+    then(engine, host("Unknown"))
+    engine.drain("b1-r1-h1")  # Kueue finds no other node, and evicts the job
+    assert [pod.deleting for pod in engine.cluster.pods.values()] == [True]
+    then(engine, host("True") | {"spec": {"unschedulable": False}})
+    assert [(pod.node_name, pod.deleting) for pod in engine.cluster.pods.values()] == [("b1-r1-h1", False)]
+
+
 @pytest.mark.parametrize(("repair", "finished"), [([], None), ([{"t": 5000, "delete": "node/a"}], 5000 + 600)])
 @pytest.mark.parametrize("options", [{}, {"grace": "30s"}])
 def test_in_a_trace_the_job_hangs_until_the_node_is_deleted(repair, finished, options):
@@ -156,6 +173,16 @@ def test_why_and_a_warning_name_the_wait(workload):
     assert ADVICE in str(engine.warnings)
 
 
+def test_a_dumps_job_waits_once_its_silent_node_is_drained():
+    owner = dumped(DATABASE)
+    on_node = dumped(manifests.pod("j-0", nodeName="a", meta={"labels": {"app": "j"}}), owner=owner, phase="Running")
+    engine = ran(dumped(SILENT), dumped(node("b")), owner, on_node)
+    engine.drain("a")
+    engine.run()
+    answer = engine.why("statefulset/j")
+    assert (answer.state, answer.cause, answer.bound) == ("waiting", "stalled", 0)
+
+
 @pytest.mark.parametrize(("workload", "bound", "cause"), [(DATABASE, 0, "stalled"), (MOVING_ON["Job"], 1, None)])
 def test_whatif_agrees_with_the_engine(workload, bound, cause):
     [row] = beside_a_free_node(workload).whatif(add=SILENT).document()["evicted"]
@@ -171,11 +198,22 @@ def test_whatif_shows_that_the_advice_works(change, second):
     assert [row["bound"] for row in (*answer["starts"], *answer["evicted"], *answer["spared"])] == [1]
 
 
-def test_an_old_checkpoint_ends_its_loss_as_it_began():
+@pytest.mark.parametrize("update", [[], [node("a", "Unknown", labels={"seen": "no"})]])
+def test_an_old_checkpoint_ends_its_loss_as_it_began(update, tmp_path):
     """2.0.0 saved this at second 100. Never write the file again.
 
     The node a has the pod of a StatefulSet, and the pod ``short`` of 200 seconds. It fell silent at second 60.
     """
     engine = Engine.load(Path(__file__).parent / "stored" / "silent-node-2.0.0.json.gz")
-    assert places(at(engine, 200)) == {"db-0": "a"}
-    assert places(at(engine, 360)) == {"db-0": "b"}
+    engine.save(tmp_path / "saved")
+    for each in (engine.fork(), Engine.load(tmp_path / "saved"), engine):
+        each.apply(update)
+        assert places(at(each, 200)) == {"db-0": "a"}
+        assert places(at(each, 360)) == {"db-0": "b"}
+
+
+def test_its_next_loss_follows_todays_rule():
+    engine = Engine.load(Path(__file__).parent / "stored" / "silent-node-2.0.0.json.gz")
+    engine.apply(node("a"))
+    engine.apply(SILENT)
+    assert places(at(engine, 3600)) == {"db-0": "a"}
