@@ -67,7 +67,8 @@ def test_the_pods_of_a_deleted_node_count_as_capacity_until_they_end_or_it_retur
     machine = node("n1", **{GPU: "8"})
     events = [add(0, machine), add(0, with_gpus(pod("a", duration="10s"), 2)), delete(2, "Node", "n1"), add(7, machine)]
     found = replayed(tmp_path, events).summary["gpu_seconds"]
-    assert found == {"capacity": 8 * 2 + 2 * 5 + 8 * 3, "useful": 20, "idle": 30, "held": 0, "lost": 0}
+    # The pod does no work from second 2 to 7, and so ends at 15.
+    assert found == {"capacity": 8 * 2 + 2 * 5 + 8 * 8, "useful": 20, "idle": 6 * 10, "held": 2 * 5, "lost": 0}
 
 
 def test_a_gang_adds_up_its_pods_and_lasts_as_long_as_the_longest(tmp_path):
