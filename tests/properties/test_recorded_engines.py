@@ -168,7 +168,6 @@ def assert_same(ours, theirs):
 
 
 def check_laws(seed, policy, *, first=(), plugins=()):
-    """The replay runs each retry of a user's plugins, as the engine does."""
     events = random_story(seed, policy, first)
     options = {"policy": policy, "plugins": plugins}
     cut = Random(seed).choice([time for time, _, _ in events if 0 < time < 1000]) + seed % 2 * 25
@@ -177,8 +176,11 @@ def check_laws(seed, policy, *, first=(), plugins=()):
     on_the_way = {}
     seen = play(engine, events, [cut], lambda seconds: on_the_way.update({seconds: recorder.result()}))
     assert seen == play(Engine(**options), events, [cut])
-    assert_same(recorder.result(), replayed(events, idle=not plugins, **options))
-    assert_same(on_the_way[cut], replayed(events, until=cut, idle=not plugins, **options))
+    result = recorder.result()
+    assert_same(result, replayed(events, **options))
+    capacity, *parts = result.summary["gpu_seconds"].values()
+    assert sum(parts) == pytest.approx(capacity)
+    assert_same(on_the_way[cut], replayed(events, until=cut, **options))
 
 
 @pytest.mark.parametrize("policy", POLICIES)
