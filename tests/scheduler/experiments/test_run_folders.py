@@ -282,7 +282,8 @@ def test_a_folder_of_0_1_0_tells_its_stuck_jobs_from_those_that_still_run():
 
 
 CUT = (
-    "jobs that arrive after 30s are left out, because --until ends the replay there; a job that still waits counts as "
+    "jobs that arrive after 30s are left out, because the replay is cut there, as by --until; "
+    "a job that still waits counts as "
     "unserved, also for a goal"
 )
 

@@ -175,8 +175,48 @@ def test_a_victim_that_nothing_replaces_has_failed():
     ends = [(job["ended"], job["outcome"]) for job in result.whole_jobs]
     assert ends == [(60, "failed"), (120, "failed"), (180, "failed"), (780, "succeeded")]
     assert result.summary["failed"] == 3
+    assert result.summary["gpu_seconds"]["lost"] == result.summary["preemption"]["lost_gpu_seconds"] == 3 * 8 * 60
     runs = {"fifo": ever_shorter_gangs("fifo", is_owned=False), "srtf": result}
     assert "srtf serves fewer jobs" in " ".join(str(compare(runs=runs)).split())
+
+
+def test_saved_progress_is_lost_only_while_the_victim_is_missing():
+    objects = gang("a", "1h", pods=2)
+    engine, recorder = recorded(2, policy="srtf")
+
+    def useful_and_lost():
+        gpu_seconds = recorder.result().summary["gpu_seconds"]
+        return gpu_seconds["useful"], gpu_seconds["lost"]
+
+    engine.apply(objects)
+    for rounds in (1, 2):
+        engine.advance("10m")
+        engine.evict("a")
+        engine.advance("1m")
+        assert useful_and_lost() == (0, rounds * 16 * 600)
+        engine.apply(objects)
+    engine.run()
+    assert useful_and_lost() == (16 * 3600, 0)
+
+
+def test_a_deadline_costs_as_much_saved_progress_as_in_a_replay():
+    objects = [make_pod_group("g").min_count(1).obj(), job_in_group(activeDeadlineSeconds=600)]
+    engine, recorder = recorded(policy="srtf")
+    engine.apply(objects)
+    engine.run()
+    replay = replay_trace([{"gangsched_trace": 1}, {"t": 0, "add": [*nodes(1), *objects]}], policy="srtf", quiet=True)
+    assert recorder.result().summary["gpu_seconds"] == replay.summary["gpu_seconds"]
+
+
+def test_a_results_warnings_name_no_trace():
+    engine, recorder = recorded()
+    engine.apply(gang("a", "10m"), gang("early", "10m"), gang("without-group", "10m")[1:])
+    engine.run_until("5m")
+    engine.finish("early")
+    engine.run()
+    finished_early, missing_group = recorder.result().summary["warnings"]
+    assert "still waiting when marked as Succeeded" in finished_early
+    assert missing_group.endswith("add podgroup/default/without-group, or correct the name")
 
 
 def test_a_victim_with_an_owner_returns():
@@ -379,6 +419,12 @@ def test_an_engine_with_a_recorder_still_skips_retries():
 
 
 # --- measuring shares changes nothing ---------------------------------------------------------------------------------
+
+
+def test_a_chart_says_whose_shares_were_not_measured():
+    runs = {policy: ever_shorter_gangs(policy, is_owned=True) for policy in ("drf", "fifo")}
+    panels = compare(runs=runs).chart("queues").axes
+    assert ["not measured" in [text.get_text() for text in axes.texts] for axes in panels] == [False, True]
 
 
 def pods_behind_a_quota():

@@ -38,6 +38,7 @@ class Follower(Recording):
         self.unreplaced = Unreplaced(api)
         api.watch(self.unreplaced)
         self._observe(api.objects(), other)
+        self._evictions.meter.keeps_saved_progress = True
         self._follow_running_jobs()
         self._note_change()
         engine.core.world.before_clock_moves.append(self._pass_time)
@@ -130,7 +131,7 @@ class Follower(Recording):
         awaits_arrivals = self._count_empty_requests() > self._empty_requests
         is_cut = (awaits_arrivals or self.has_jobs()) and not self._is_played_out
         end = self.ledger.now if is_cut else self._last_change
-        result = self._result_at(end, self._evictions.copy_to_close())
+        result = self._result_at(end, self._evictions.copy_to_close(self.unreplaced.given_up()))
         return evolve(result, tries=result.tries - self._earlier_retries, has_later_arrivals=is_cut)
 
     def _count_empty_requests(self) -> int:

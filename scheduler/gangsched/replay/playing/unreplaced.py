@@ -23,11 +23,22 @@ class Unreplaced(Observer):
         self._clock = api.jobs.core.clock
         self._short_since: dict[SubmittedJob, int] = {}
         self._changed: dict[SubmittedJob, None] = {}  # in this instant
+        self._victims: set[str] = set()  # the UIDs of those that have yet to leave
+        self._lacks_victim: set[SubmittedJob] = set()
+
+    def evicting(self, victim: Pod) -> None:
+        self._victims.add(victim.uid)
+
+    def replaced(self, old: Pod, new: Pod) -> None:
+        self._victims.discard(old.uid)
 
     def lost(self, pod: Pod) -> None:
         if (job := self._records.of_pod(pod)) is not None:
             self._short_since.setdefault(job, self._clock.time)
             self._changed[job] = None
+            if pod.uid in self._victims:
+                self._lacks_victim.add(job)
+        self._victims.discard(pod.uid)
 
     def applied(self, obj: ClusterObject) -> None:
         """A new pod, or a lower minimum, may let a job go on."""
@@ -42,7 +53,12 @@ class Unreplaced(Observer):
         for job in self._changed:
             if job.pods and has_enough_pods(job.root):
                 del self._short_since[job]
+                self._lacks_victim.discard(job)
         self._changed.clear()
+
+    def given_up(self) -> list[SubmittedJob]:
+        """Return the jobs that cannot go on because a victim has not returned. In a replay, they could resume."""
+        return [job for job in self._short_since if job in self._lacks_victim and job.time_of("succeeded") is None]
 
     def failures(self) -> Iterator[tuple[SubmittedJob, JobEnd]]:
         """Yield each job that has failed in this way, with its end."""

@@ -275,7 +275,8 @@ def test_the_limit_of_another_scheduler_is_no_quota_of_kueue(swept):
 
 LATER = [*TWO, dict(submit=100, duration=1, gpus=1)]
 CUT = (
-    "jobs that arrive after 1m are left out, because --until ends the replay there; a job that still waits counts as "
+    "jobs that arrive after 1m are left out, because the replay is cut there, as by --until; "
+    "a job that still waits counts as "
     "unserved, also for a goal"
 )
 

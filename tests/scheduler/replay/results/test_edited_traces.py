@@ -104,7 +104,7 @@ def test_a_job_that_never_had_a_node_is_neither_placed_nor_finished(job, tmp_pat
     replay = played(*events, queues=[])
     assert cells(replay.whole_jobs, "placed", "finished", "outcome", "queued")[1] == (None, None, "deleted", 19)
     assert replay.summary["queues"]["default"]["waiting_seconds"]["count"] == 1
-    assert "still waiting when the trace marked" in str(replay.figures.warnings)
+    assert "still waiting when marked" in str(replay.figures.warnings)
     trace = write(tmp_path / "trace.jsonl", [add(0, node("n")), *events])
     assert CliRunner().invoke(replay_command, [trace, "--why", "job"]).exit_code == 0
 

@@ -11,7 +11,7 @@ from tests.scheduler.replay.noted import DURATION, noted
 ROOT = make_composite_pod_group("tree").min_group_count(2).annotation(DURATION, "1h")
 WARNING = (
     "1 job stays below its minimum, and so holds nodes for ever without progress; the first is "
-    "compositepodgroup/default/tree. Let the trace add the pods or children that it lacks, or delete the whole job"
+    "compositepodgroup/default/tree. Add the pods or children that it lacks, or delete the whole job"
 )
 BELOW = "the job is below its minimum, and makes no progress"
 LOST_CHILD = {"t": 60, "delete": "podgroup/a"}
