@@ -111,14 +111,7 @@ def test_run_until_without_durations_lets_jobs_gather_across_an_advance():
     assert engine.bindings == {}
 
 
-@pytest.mark.parametrize(
-    "move",
-    [
-        Engine.run_until,
-        lambda engine, time: engine.run_until(time, jump=True),
-        lambda engine, time: engine.advance(f"{time - engine.now}ns"),
-    ],
-)
+@pytest.mark.parametrize("move", [Engine.run_until, lambda engine, time: engine.advance(f"{time - engine.now}ns")])
 @pytest.mark.parametrize(("choice", "expected"), [(None, {"a": 0, "b": 600, "c": 660}), (False, {"a": 0})])
 def test_a_host_that_sleeps_until_next_due_ends_its_jobs(move, choice, expected):
     engine = cluster(finish_by_duration=choice)
@@ -155,12 +148,16 @@ def test_a_job_that_was_bound_earlier_has_run_since_its_binding():
     assert starts == {"b": 600}
 
 
-@pytest.mark.parametrize(("time", "after_run"), [("599s", {"a"}), ("600s", set())])
-def test_a_jump_makes_durations_count_only_if_it_reaches_one(time, after_run):
-    engine = with_a_running_and_b_waiting()
-    engine.run_until(time, jump=True)
-    engine.run()
-    assert running(engine) == after_run
+@pytest.mark.parametrize(("choice", "expected"), [(None, {"a": 0}), (True, {"a": 0, "b": 600})])
+def test_a_host_that_jumps_keeps_its_estimates_unless_it_chooses(choice, expected):
+    engine = cluster(finish_by_duration=choice)
+    starts = watch(engine)
+    engine.apply(gang("a", "10m"), gang("b", "10m"))
+    engine.run_ready()
+    for _ in range(10):
+        if (due := engine.next_due()) is not None:
+            engine.run_until(due, jump=True)
+    assert (starts, engine.next_due()) == (expected, None)
 
 
 @pytest.mark.parametrize(("seconds", "after_run"), [(599, {"a"}), (600, set())])
