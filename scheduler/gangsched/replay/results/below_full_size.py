@@ -33,8 +33,8 @@ def below_full_size(runs: Sequence[PodRecord], queued: Sequence[Span], end: int)
         while span is not None and span.end <= change.time:
             span = next(spans, None)
         is_queued = span is not None and span.start <= change.time
-        if change.time < end and present < size and not is_queued:
-            elapsed = following.time - change.time
+        elapsed = following.time - change.time  # until an instant's last change, the counts may even be negative
+        if elapsed and change.time < end and present < size and not is_queued:
             plain += elapsed
             weighted += elapsed - elapsed * present // size  # rounded like the clock's progress
     return BelowFullSize(plain, weighted)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import Engine, Recorder, replay_trace
 from gangsched.experiments.run import read_run
 from tests.scheduler.why.manifests import node, obj, pod, template
 
@@ -66,6 +66,18 @@ def test_after_an_eviction_the_delay_is_how_late_it_finishes(least):
 def test_an_unfinished_job_counts_up_to_the_end():
     replay = replayed({"t": 0, "add": [*nodes(0, 1), training(least=2)]}, until="1h")
     assert figures(replay) == (None, 0, HOUR, HOUR / 2)
+
+
+def test_pods_that_are_evicted_in_the_instant_of_their_start_lose_no_time():
+    engine = Engine(policy="fifo", finish_by_duration=True)
+    recorder = Recorder(engine)
+    engine.apply(node("a"), node("b"), training(workers=2))
+    engine.run_ready()
+    engine.apply(node("c"), node("d"))
+    engine.drain("a")
+    engine.drain("b")
+    engine.run()
+    assert figures(recorder.result()) == (HOUR, 0, 0, 0)
 
 
 def test_a_folder_that_lacks_that_time_says_so(tmp_path, monkeypatch):
