@@ -52,16 +52,44 @@ def test_a_gang_above_its_share_gets_back_a_lost_pod(options):
     assert by_job(engine.bindings) == {"j": 6}
 
 
+def start_terminating(engine, pod):
+    engine.apply(evolve(engine.cluster.pods[pod.key], deletion_timestamp=engine.now))
+
+
 @EACH_RETRY
 def test_a_gang_gets_back_a_pod_that_was_slow_to_terminate(retry):
-    objects = gang("j", "a", 6, 6)
+    objects = gang("j", "a", 8, 8)
     engine = above_its_share(objects, retry=retry)
-    engine.apply(evolve(engine.cluster.pods["default/j-5"], deletion_timestamp=engine.now))
+    start_terminating(engine, objects[-1])
     engine.apply(successor_of(objects[-1]))
     settle(engine)
-    engine.delete("pod/j-5")
+    engine.delete("pod/j-7")
+    settle(engine)
+    assert by_job(engine.bindings) == {"j": 8}
+
+
+@pytest.mark.parametrize("options", [*WAYS, {"plugins": ["EasyBackfill"]}, {"accelerators": False}], ids=str)
+def test_a_gang_need_not_wait_for_the_end_of_the_pods_that_it_replaces(options):
+    """On a silent node, they would never end."""
+    objects = gang("j", "a", 6, 6)
+    engine = above_its_share(objects, **options)
+    for pod in objects[-2:]:
+        start_terminating(engine, pod)
+        engine.apply(successor_of(pod))
+    settle(engine)
+    assert {"default/j-4x", "default/j-5x"} <= engine.bindings.keys()
+
+
+@EACH_RETRY
+def test_a_waiting_optional_pod_takes_the_place_of_a_terminating_one_and_no_other_follows(retry):
+    objects = gang("j", "a", 6, 6)
+    engine = above_its_share(objects, retry=retry)
+    engine.apply([successor_of(pod) for pod in objects[-2:]])
     settle(engine)
     assert by_job(engine.bindings) == {"j": 6}
+    start_terminating(engine, objects[-1])
+    settle(engine)
+    assert by_job(engine.bindings) == {"j": 7}
 
 
 @EACH_RETRY
