@@ -19,6 +19,7 @@ from gangsched import (
     replay_trace,
 )
 from gangsched_framework.api import unschedulable
+from tests.pool_manifests import pool
 
 DURATION = "gangsched.dev/duration"
 
@@ -362,6 +363,16 @@ def test_a_later_recorder_accepts_nodes_but_no_jobs():
     engine.run()
     result = recorder.result()
     assert (lives(result), result.summary["gpu_utilisation"]) == ([("a", 3600, 3600, 4200, "succeeded")], 1)
+
+
+def test_a_recorder_accepts_a_pool_beside_nodes_that_exist():
+    engine = Engine()
+    engine.apply(make_node("n0").label("pool", "gpu").capacity(gpu=8).obj(), pool(min=1))
+    recorder = Recorder(engine)
+    engine.apply(gang("a", "100s"))
+    engine.run()
+    [summary] = recorder.result().summary["pools"]
+    assert (summary["added"], summary["node_seconds"], summary["idle_node_seconds"]) == (0, 100, 0)
 
 
 def test_no_copy_of_the_engine_writes_to_the_record(tmp_path):

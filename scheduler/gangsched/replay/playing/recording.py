@@ -103,9 +103,12 @@ class Recording(Observer):
         engine.on_skipped.append(self._listener.skipped)
         for key in api.workloads.applied:
             self._listener.workload_applied(key)
-        for observer in (self._listener, other, self._evictions, self._node_time, self):
+        observers = (self._listener, other, self._evictions, self._node_time, self)
+        for observer in observers:
             api.watch(observer)
-            for obj in earlier:
+        # Object by object, as for later ones. An observer that reads the ledger must know all that it finds there.
+        for obj in earlier:
+            for observer in observers:
                 observer.applied(obj)
 
     def cycle_ended(self, report: CycleReport) -> None:
