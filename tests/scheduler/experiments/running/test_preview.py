@@ -85,12 +85,12 @@ def test_the_jobs_of_a_list_are_drawn_only_on_request(asked, has_outages, want):
 def test_the_trace_is_read_with_the_format_the_columns_and_the_leniency_of_its_replay():
     Path("odd.csv").write_text("at,took,cards,colour\n0,1,1,a\nsoon,1,1,b\n")
     options = dict(trace="odd.csv", columns="submit=at,duration=took,gpus=cards")
-    preview = Preview(ReplayOptions(**options, format="auto", lenient=True))
-    assert [preview.column(by) for by in ("cards", "colour")] == ["gpus", "colour"]
-    with pytest.raises(InputError, match='"at"'):
-        preview.column("at")
-    with pytest.raises(InputError, match=r"odd\.csv:3"):
-        Preview(ReplayOptions(**options)).column("colour")
+    with closing(Preview(ReplayOptions(**options, format="auto", lenient=True))) as preview:
+        assert [preview.column(by) for by in ("cards", "colour")] == ["gpus", "colour"]
+        with pytest.raises(InputError, match='"at"'):
+            preview.column("at")
+    with pytest.raises(InputError, match=r"odd\.csv:3"), closing(Preview(ReplayOptions(**options))) as preview:
+        preview.column("colour")
     with pytest.raises(InputError, match=r"odd\.csv:1"):
         Preview(ReplayOptions(trace="odd.csv", format="native"))
 
