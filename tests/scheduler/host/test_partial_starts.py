@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import Engine, make_node, make_queue, replay_trace, to_manifest
+from gangsched import Engine, make_node, make_pod, make_queue, replay_trace, to_manifest
 from tests.scheduler.why.manifests import template
 from tests.training_manifests import kubeflow, role
 
@@ -63,6 +63,17 @@ def test_a_gang_cures_a_stop_at_the_share(route):
 
 
 @ROUTES
+def test_a_share_is_named_on_a_full_cluster_too(route):
+    service = [make_pod(f"web-{at}").requests(gpu=8).in_queue("b").obj() for at in range(2)]
+    text = said(route, "proportion", *queues(), *service, training("first", "a"))
+    assert GANG_CURE in text
+    assert set(played("proportion", "always", *queues(), *service, training("first", "a")).bindings) == {
+        "default/web-0",
+        "default/web-1",
+    }
+
+
+@ROUTES
 @pytest.mark.parametrize("policy", ["drf", "hdrf", "proportion"])
 def test_gangs_cure_a_deadlock(route, policy):
     objects = *queues(), training("first", "a"), training("second", "b")
@@ -86,12 +97,25 @@ def test_only_a_change_of_the_queue_cures_a_stop_at_the_capability(route, policy
 
 
 @pytest.mark.parametrize("route", ["engine", "replay"])
-def test_a_job_that_is_larger_than_the_cluster_blames_neither_its_queue_nor_its_lack_of_a_gang(route):
+def test_a_job_beyond_both_its_share_and_its_capability_needs_both_cures(route):
+    first = training("first", "a")
+    first["spec"]["pytorchReplicaSpecs"]["Worker"]["replicas"] = 4
+    text = said(route, "proportion", *queues(gpu=24), first, waiting_gang("b"))
+    assert GANG_CURE in text
+    assert "also needs a higher capability" in text
+    for gpus, state in ((24, "active"), (32, "complete")):
+        cured = played("proportion", "always", *queues(gpu=gpus), first, waiting_gang("b"))
+        assert cured.job_state("pytorchjob/first") == state
+
+
+@pytest.mark.parametrize("route", ["engine", "replay"])
+def test_a_job_that_is_larger_than_the_cluster_does_not_blame_its_queue(route):
     job = training("first", "a")
     job["spec"]["pytorchReplicaSpecs"]["Worker"]["replicas"] = 5
     text = said(route, "proportion", *queues(), job)
     assert "queue" not in text.lower()
-    assert GANG_CURE not in text
+    assert "more than the whole cluster has" in text
+    assert played("proportion", "always", *queues(), job).bindings == {}
 
 
 def test_a_tables_job_without_a_gang_gets_the_same_cause_and_cure():

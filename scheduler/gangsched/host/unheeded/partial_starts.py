@@ -10,44 +10,76 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from gangsched.engine.scheduler import Scheduler
+from gangsched_framework.accounting.account import TenantAccount
 from gangsched_framework.accounting.vectors import Vector, above, plus, total_of
 from gangsched_framework.fair_order import FairOrder
 from gangsched_framework.objects import Pod
 
-USE_GANGS = "submit such jobs as gangs, which start whole or not at all"
+_USE_GANGS = "submit such jobs as gangs, which start whole or not at all"
 _CHANGE_QUEUE = "change that Queue, or delete the job"
+_NEEDS_CAPABILITY = "this job also needs a higher capability of its Queue, or lower guarantees of the others"
 
 
 class Obstacle(NamedTuple):
-    """``cause`` is '' unless the job's queue holds its pods back. ``cure`` is '' if none is known."""
+    """``cause`` is '' unless a limit of the job's queue holds its pods back."""
 
     cause: str = ""
-    cure: str = ""
+    needs_gang: bool = False
+    change_of_queue: str = ""
+
+    @property
+    def cure(self) -> str:
+        """What the user can do, or '' if nothing is known to help."""
+        return "; ".join(filter(None, (_USE_GANGS if self.needs_gang else "", self.change_of_queue)))
 
 
-def missing_pods(core: Scheduler, keys: Iterable[str], *, count: int) -> list[Pod]:
-    """Return up to ``count`` of these pods that wait for a node."""
-    pods = filter(None, map(core.pod, keys))
-    return [pod for pod in pods if not pod.node_name][:count]
+class PartialStart(NamedTuple):
+    """The pods of a job that hold nodes, and the waiting ones without which those cannot work."""
+
+    bound: Sequence[Pod]
+    missing: Sequence[Pod]
+
+    @classmethod
+    def of(cls, core: Scheduler, keys: Iterable[str], *, lacks: int) -> PartialStart:
+        pods = list(filter(None, map(core.pod, keys)))
+        waiting = [pod for pod in pods if not pod.node_name]
+        return cls(bound=[pod for pod in pods if pod.node_name], missing=waiting[:lacks])
+
+    def lacks_a_gang(self, core: Scheduler) -> bool:
+        if not self.missing:
+            return False
+        key = self.missing[0].group_key
+        group = None if key is None else core.world.forest.group(key)
+        return group is None or not group.gang
 
 
-def obstacle_of(core: Scheduler, missing: Sequence[Pod], *, has_rival: bool) -> Obstacle:
-    """Judge a job that holds nodes, and lacks the pods ``missing``. With ``has_rival``, another job does the same."""
+def obstacle_of(core: Scheduler, start: PartialStart, *, has_rival: bool) -> Obstacle:
+    """With ``has_rival``, another job has started in part too."""
+    missing = start.missing
     if not missing:
         return Obstacle()
-    group_key = missing[0].group_key
-    group = None if group_key is None else core.world.forest.group(group_key)
-    gang_cure = "" if group is not None and group.gang else USE_GANGS
+    lacks_gang = start.lacks_a_gang(core)
     order = _built_in_order(core, missing[0])
     job = None if order is None else order.accounts.job_of(missing[0].key)
-    if order is not None and job is not None:
-        # On a full cluster a queue may be at its limit too, but no change of the Queue would help.
-        request = total_of(map(order.accounts.vector, missing))
-        if _is_free(order, request) and (limit := order.refuses_begun(job.tenant, request)):
-            return Obstacle(f"its queue refuses its other pods ({limit})", _CHANGE_QUEUE)
-        if _is_free(order, order.accounts.vector(missing[0])) and (share := queue_limit_on(core, missing[0])):
-            return Obstacle(f"its queue's share holds its other pods back ({share})", gang_cure)
-    return Obstacle(cure=gang_cure if has_rival else "")
+    without_limit = Obstacle(needs_gang=lacks_gang and has_rival)
+    if order is None or job is None:
+        return without_limit
+    tenant = job.tenant
+    next_request = order.accounts.vector(missing[0])
+    whole_request = total_of(map(order.accounts.vector, missing))
+    if limit := _capability_limit(order, tenant, next_request):
+        return Obstacle(f"its queue refuses its other pods ({limit})", change_of_queue=_CHANGE_QUEUE)
+    share = order.passes_over(tenant) or order.refuses(tenant, next_request)
+    if not share:
+        return without_limit
+    held = total_of(map(order.accounts.vector, start.bound))
+    if _is_beyond_cluster(order, plus(held, whole_request)):  # as a gang, it would at least hold no nodes
+        return Obstacle("it needs more than the whole cluster has", needs_gang=lacks_gang)
+    return Obstacle(
+        cause=f"its queue's share holds its other pods back ({share})",
+        needs_gang=lacks_gang,
+        change_of_queue=_NEEDS_CAPABILITY if _capability_limit(order, tenant, whole_request) else "",
+    )
 
 
 def queue_limit_on(core: Scheduler, pod: Pod) -> str:
@@ -67,7 +99,10 @@ def _built_in_order(core: Scheduler, pod: Pod) -> FairOrder | None:
     return order if order is not None and order.is_built_in else None
 
 
-def _is_free(order: FairOrder, request: Vector) -> bool:
-    held = total_of(tenant.allocated for tenant in order.accounts.tenants.values())
-    lacking = above(plus(held, request), order.accounts.total)
-    return not any(short and wanted for short, wanted in zip(lacking, request, strict=False))
+def _capability_limit(order: FairOrder, tenant: TenantAccount, request: Vector) -> str:
+    """Under Proportion, the cluster's size is a limit too. It is left out, since no change of a Queue lifts it."""
+    return "" if _is_beyond_cluster(order, plus(tenant.allocated, request)) else order.refuses_begun(tenant, request)
+
+
+def _is_beyond_cluster(order: FairOrder, amounts: Vector) -> bool:
+    return any(above(amounts, order.accounts.total))
