@@ -31,7 +31,7 @@ def test_every_form_of_a_table_gives_the_same_jobs(tmp_path):
     frames = frame.convert_dtypes(), dated.set_index("submit"), frame.itertuples(index=False), frame.to_dict("list")
     for trace in (*frames, lists, tmp_path / "jobs.csv"):
         assert replay_trace(trace, "2x8gpu").jobs == jobs
-    assert replay_trace(frame.itertuples(), "2x8gpu").jobs == [job | {"Index": str(job["row"])} for job in jobs]
+    assert replay_trace(frame.itertuples(), "2x8gpu").jobs == [job | {"Index": job["row"]} for job in jobs]
 
 
 def test_the_tables_join(tmp_path):

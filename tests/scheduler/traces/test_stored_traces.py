@@ -134,10 +134,10 @@ def test_deleting_an_operators_job_deletes_only_the_pods_it_created(tmp_path):
     assert list(replay_trace(written(tmp_path / "t.jsonl", events), "1x8gpu").bindings) == ["default/a-worker-1"]
 
 
-def test_a_philly_table_keeps_the_names_of_its_queues(tmp_path):
+def test_a_philly_table_reads_a_queue_that_became_a_float_like_any_table(tmp_path):
     path = tmp_path / "t.csv"
     path.write_text("submit_s,duration_s,num_gpus,vc\n40000,1.234,1,1.0\n41000,5,1,1\n")
-    assert [row["queue"] for row in replay_trace(path, "1x8gpu").jobs] == ["1.0", "1"]
+    assert [row["queue"] for row in replay_trace(path, "1x8gpu").jobs] == ["1", "1"]
 
 
 @pytest.mark.quick(only=["None", "volcano"])
