@@ -68,7 +68,7 @@ def story(seed, *, idle, logged, **options):
     return seen, sorted(log.sink.getvalue().splitlines())
 
 
-@pytest.mark.quick(only=["always counted-0-default"])
+@pytest.mark.quick(only=["0-default"])
 @pytest.mark.parametrize("options", OPTIONS)
 @pytest.mark.parametrize("seed", seeds(2, 40))
 def test_gangs_end_as_if_every_retry_ran(seed, options):
@@ -78,7 +78,7 @@ def test_gangs_end_as_if_every_retry_ran(seed, options):
     assert story(seed, idle=True, logged=False, **OPTIONS[options]) == (plain, [])
 
 
-@pytest.mark.quick(only=["counted in a backlog-0-pods"])
+@pytest.mark.quick(only=["0-pods"])
 @pytest.mark.parametrize("column", ["pods", "nodes"])
 @pytest.mark.parametrize("seed", seeds(3, 40))
 def test_a_replay_gives_the_same_summary(seed, column):
