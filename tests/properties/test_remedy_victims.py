@@ -6,6 +6,7 @@ import pytest
 
 from gangsched import Engine
 from gangsched.engine.model.decisions import Evict
+from tests.budget import steps
 from tests.scheduler.why.manifests import conf, job, node, priority_class, template, vcjob
 
 CLASSES = {"low": 1, "middle": 5, "high": 9}
@@ -49,7 +50,7 @@ def engine_with_a_past(rng, config, random_job):
 )
 def test_following_a_remedy_evicts_the_pods_that_it_names(config, random_job):
     evicted_again = 0
-    for seed in range(8):
+    for seed in range(steps(4, 8)):
         engine = engine_with_a_past(random.Random(seed), config, random_job)
         past = dict(engine.evicted)
         for remedy in engine.why("job/asked").remedies:

@@ -18,6 +18,7 @@ from gangsched.traces.complaints import Complaints
 from gangsched.traces.formats import open_trace
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from tests.budget import steps
 from tests.queue.cluster import Cluster, group, key
 from tests.queue.cluster import pod as member
 
@@ -91,7 +92,7 @@ def test_a_skipped_retry_that_needs_a_loan_comes_after_the_jobs_within_their_sha
 @pytest.mark.parametrize("order", ["proportion", "stable"])
 def test_skipping_changes_no_sample_of_thinned_shares(tmp_path, monkeypatch, order):
     monkeypatch.setattr(share_log, "MOST_SAMPLES", 8)
-    test_skipping_changes_nothing(tmp_path, order, seeds=range(4))
+    test_skipping_changes_nothing(tmp_path, order, seeds=range(steps(2, 4)))
 
 
 @pytest.mark.parametrize("order", ORDERS)
