@@ -255,6 +255,7 @@ def compare_some(folder, some_seeds):
         compare(seed, folder)
 
 
+@pytest.mark.quick(seeds=[2, 3])  # with workloads, and without durations; the next test compares seed 0
 @pytest.mark.parametrize("seed", seeds(14, 100))
 def test_every_value_is_as_if_each_retry_had_run(seed, tmp_path):
     compare(seed, tmp_path)
@@ -265,7 +266,7 @@ def test_the_programs_skip_many_retries(tmp_path):
     assert few < many / 2
 
 
-@pytest.mark.parametrize("reader", ["groups", "next_due", in_ci("pods"), in_ci("jobs")])
+@pytest.mark.parametrize("reader", [in_ci("groups"), "next_due", in_ci("pods"), in_ci("jobs")])
 def test_one_reader_that_does_not_catch_up_is_noticed(reader, monkeypatch, tmp_path):
     plain = READS[reader]
 

@@ -16,6 +16,7 @@ from attrs import evolve
 from gangsched import Engine, GangschedError, make_node, make_queue
 from gangsched.config.policies import POLICIES
 from gangsched_framework.durations import SECOND
+from tests.budget import in_ci
 from tests.properties.any_job import KINDS, PRIORITIES, WORKLOADS, AnyJob
 from tests.scheduler.why.manifests import GPU, priority_class, quota
 
@@ -29,7 +30,10 @@ def sample():
     return [(policy, kind) for kind, other in zip(KINDS, cycle(others)) for policy in (*WITH_OWN_RECORDS, other)]
 
 
-on_the_sample = pytest.mark.parametrize(("policy", "kind"), sample())
+def on_the_sample(*, quick_half):
+    """Give CI every row, and the default run the even (0) or the odd (1) ones. Each half has every kind."""
+    rows = [row if at % 2 == quick_half else in_ci(*row) for at, row in enumerate(sample())]
+    return pytest.mark.parametrize(("policy", "kind"), rows)
 
 
 def test_the_sample_has_every_preset():
@@ -110,7 +114,7 @@ def starts_in_room_for_one_pod(cluster, job):
     return len(cluster.running(job))
 
 
-@on_the_sample
+@on_the_sample(quick_half=0)
 def test_an_ended_job_holds_nothing_and_counts_for_no_later_job(policy, kind):
     limits = Random(f"{policy} {kind}").choice([[], [quota(8)]])
     fresh = Cluster(policy, *limits)
@@ -146,7 +150,7 @@ def behind_a_rival(policy):
     return cluster
 
 
-@on_the_sample
+@on_the_sample(quick_half=1)
 def test_an_edited_waiting_job_fares_as_if_it_had_been_submitted_so(policy, kind):
     random = Random(f"{policy} {kind}")
     priority, earlier_priority = random.sample(["low", "high"], 2)

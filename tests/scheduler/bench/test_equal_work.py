@@ -26,6 +26,7 @@ def by_command(drive, start):
     measure(SimpleNamespace(name="busy", trial=lambda: DrivenTrial(start.fork(), drive, None)), rounds=2)
 
 
+@pytest.mark.quick(without=["fifo", "sjf", "kueue-by", "proportion-by_fixture"])
 @pytest.mark.parametrize("policy, run", [*((policy, by_fixture) for policy in POLICIES), ("proportion", by_command)])
 def test_a_later_round_makes_the_calls_of_the_first(policy, run):
     rounds = []
