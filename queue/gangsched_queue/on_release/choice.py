@@ -14,9 +14,9 @@ class Reason(Enum):
     IN_TURN = auto()
     """The queue's order or a Backfill plugin has chosen the job."""
     TO_RECLAIM = auto()
-    """A Backfill plugin holds the job back, but it may reclaim its queue's share."""
+    """A Backfill plugin holds the job back, but it has a nomination, or may reclaim its queue's share."""
     BOUND_IN_PART = auto()
-    """A failed binding has left the job with nodes below its minimum."""
+    """The job holds nodes below its minimum, and so need not wait for its turn."""
 
 
 class Choice(NamedTuple):

@@ -5,7 +5,8 @@ from random import Random
 import pytest
 from attrs import evolve
 
-from gangsched import Engine
+from gangsched import Engine, replay_trace
+from gangsched_framework.durations import DURATION
 from gangsched_framework.testing import make_pod
 from gangsched_plugins.queue_sort.queue_drf import QueueDRF
 from tests.plugins.queue_sort.elastic import by_job, composite, gang, node, play, queue, victims
@@ -145,6 +146,42 @@ def test_a_users_limit_refuses_a_lost_pod(retry):
     assert by_job(engine.bindings) == {"j": 5}
 
 
+@pytest.mark.parametrize("accelerators", [True, False])
+@pytest.mark.parametrize("backfill", ["EasyBackfill", "ConservativeBackfill", "NoBackfill"])
+def test_backfill_keeps_no_lost_pod_behind_a_job_that_waits_for_the_gangs_end(backfill, accelerators):
+    """The rival goes first and needs all nodes. The gang's 1,000 s end by 1,100 s, even if it starts anew."""
+
+    def timed(objects):
+        group, *pods = objects
+        return [evolve(group, annotations={**group.annotations, DURATION: "1000s"}), *pods]
+
+    objects = timed(gang("j", "a", 6, 6))
+    cluster = [*(node(f"n{at}", 1) for at in range(7)), queue("a"), queue("b"), *objects]
+    options = {"policy": "drf", "plugins": [backfill], "accelerators": accelerators}
+    engine = Engine(finish_by_duration=True, **options)
+    engine.apply(cluster)
+    engine.run_until("10s")
+    engine.apply(timed(gang("rival", "b", 7, 7)))
+    engine.run_until("100s")
+    replace_pod(engine, objects[-1])
+    settle(engine)
+    assert by_job(engine.bindings) == {"j": 6}
+    engine.run_until("1500s")
+    assert by_job(engine.bindings) == {"rival": 7}
+
+
+@pytest.mark.parametrize("backfill", ["EasyBackfill", "ConservativeBackfill", "NoBackfill"])
+def test_backfill_reserves_nothing_for_a_lost_pod_that_a_capability_refuses(backfill):
+    """Queue a holds less, so its gang goes first. The last job needs all 3 free GPUs."""
+    objects = gang("j", "a", 2, 2)
+    cluster = [node("n", 8), queue("a"), queue("b"), *objects, *gang("old", "b", 4, 4)]
+    engine, _ = play(cluster, [queue("a", capability=1)], policy="drf", plugins=[backfill])
+    replace_pod(engine, objects[-1])
+    engine.apply(gang("last", "b", 3, 3))
+    settle(engine)
+    assert by_job(engine.bindings) == {"j": 1, "old": 4, "last": 3}
+
+
 def test_a_gang_above_its_share_evicts_nobody_for_a_lost_pod():
     objects = gang("j", "a", 6, 6, priority=1000)
     engine = above_its_share(objects, plugins=["DefaultPreemption"])
@@ -252,3 +289,17 @@ def test_a_nominee_that_a_capability_refuses_gives_up_its_node(capability, start
     engine.apply(queue("a", capability=capability))
     let_go(engine, evicted)
     assert (nominated(engine), started(engine), len(engine.bindings)) == ([], starts, 4)
+
+
+@pytest.mark.parametrize("backfill", ["EasyBackfill", "NoBackfill"])
+@pytest.mark.parametrize("policy", ["drf", "fifo"])
+def test_backfill_keeps_no_nominee_behind_a_job_that_waits_for_the_nominees_node(policy, backfill):
+    """The victim returns as the first job, since it is older and its queue holds less."""
+    jobs = [
+        {"name": "long", "queue": "a", "submit": 0, "priority": 9, "gpus": 8, "pods": 1, "duration": 5000},
+        {"name": "low", "queue": "b", "submit": 0, "priority": 0, "gpus": 16, "pods": 2, "duration": 1000},
+        {"name": "urgent", "queue": "a", "submit": 10, "priority": 9, "gpus": 16, "pods": 2, "duration": 8000},
+    ]
+    plugins = [backfill, "DefaultPreemption"]
+    replay = replay_trace(jobs, "3x8gpu", policy=policy, plugins=plugins, grace="30s", quiet=True)
+    assert {job["name"]: job["finished"] for job in replay.whole_jobs} == {"long": 5000, "urgent": 8040, "low": 9040}
