@@ -99,7 +99,8 @@ def test_a_change_of_what_a_queue_requests_sends_a_queue_update(
 ) -> None:
     heard: list[str] = []
     cluster = Cluster(plugins=[("filter", Hearing, {"heard": heard.append})])
-    cluster.core.world.keep_accounts(cluster.core.snapshot)
+    accounts = cluster.core.world.keep_accounts(cluster.core.snapshot)
+    accounts.are_read_by_plugins = True  # accounts that only measure the shares send no event
     group, leaving = evolve(leaf("g", 1), annotations={QUEUE_NAME: "q"}), pod("leaving", on="n")
     cluster.add(node("n"), Queue(name="q"), Queue(name="other"), group, pod("bound", "g", on="n"))
     cluster.add(evolve(leaving, deletion_timestamp=1), gated("pending", nominated=""), pod("parked"))
