@@ -55,7 +55,7 @@ class Follower(Recording):
     @property
     def is_connected(self) -> bool:
         """False once ``Engine.reconfigure`` has replaced the parts that were observed."""
-        return self in self.engine.lifecycle.observers
+        return self.engine.api_server.is_watched_by(self)
 
     # --- time ---------------------------------------------------------------------------------------------------------
 
