@@ -276,7 +276,7 @@ def test_one_reader_that_does_not_catch_up_is_noticed(reader, monkeypatch, tmp_p
 
     monkeypatch.setitem(READS, reader, stale)
     with pytest.raises(AssertionError, match=f"call .*{reader}"):
-        compare_some(tmp_path, range(list(READS).index(reader), 100, len(READS)))
+        compare_some(tmp_path, range(list(READS).index(reader), 200, len(READS)))
 
 
 @pytest.mark.slow
