@@ -299,6 +299,19 @@ def test_a_failed_job_that_is_submitted_again_is_another_job(objects, again):
     assert result.summary["failed"] == 1
 
 
+def test_a_failed_job_that_is_deleted_and_comes_again_with_its_pods_first_is_counted_once():
+    objects = gang("a", "1h", pods=2)
+    engine, recorder = recorded(2)
+    engine.apply(objects)
+    engine.run_until("20m")
+    engine.fail("a")
+    engine.run_until("30m")
+    engine.delete("a")
+    engine.apply(objects[::-1])
+    engine.run()
+    assert lives(recorder.result()) == [("a", 0, 0, 1200, "failed"), ("a", 1800, 1800, 5400, "succeeded")]
+
+
 def job_in_group(**spec):
     """A Job whose pods of an hour join the hand-written PodGroup g."""
     container = {"name": "c", "image": "i", "resources": {"limits": {"nvidia.com/gpu": 8}}}
