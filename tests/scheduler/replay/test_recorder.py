@@ -312,6 +312,21 @@ def test_a_failed_job_that_is_deleted_and_comes_again_with_its_pods_first_is_cou
     assert lives(recorder.result()) == [("a", 0, 0, 1200, "failed"), ("a", 1800, 1800, 5400, "succeeded")]
 
 
+@pytest.mark.parametrize(("minimum", "delay"), [(2, 1200 + 600), (1, 600 / 2)])
+def test_the_time_until_a_failed_pod_is_replaced_is_delay(minimum, delay):
+    """The gang loses its first 20 minutes and stands still for ten. If it is elastic, it only works at half speed."""
+    objects = gang("a", "1h", pods=2, minimum=minimum)
+    engine, recorder = recorded(2)
+    engine.apply(objects)
+    engine.run_until("20m")
+    engine.fail(objects[-1])
+    engine.run_until("30m")
+    engine.apply(objects[-1])
+    engine.run()
+    [job] = recorder.result().whole_jobs
+    assert (job["outcome"], job["completion"], job["delay"]) == ("succeeded", 3600 + delay, delay)
+
+
 def job_in_group(**spec):
     """A Job whose pods of an hour join the hand-written PodGroup g."""
     container = {"name": "c", "image": "i", "resources": {"limits": {"nvidia.com/gpu": 8}}}
