@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from gangsched import Engine, InputError
+from gangsched.host import warning_log
 from tests.budget import in_ci
 from tests.conformance.answers import look_up
 from tests.grove_manifests import nodes
@@ -60,6 +61,7 @@ def run_program(case, monkeypatch):
     monkeypatch.setattr(subprocess, "run", partial(run_here, subprocess.run))
     logger = logging.getLogger("gangsched")  # a program may silence it, or add a handler
     level = logger.level
+    warning_log._logged_as.cache_clear()  # a process logs each text once, and another program may have had the same
     monkeypatch.setattr(logger, "handlers", list(logger.handlers))
     try:
         runpy.run_path(str(Path.cwd() / case["python"]), run_name="__main__")
