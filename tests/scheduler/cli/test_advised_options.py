@@ -109,7 +109,7 @@ def test_a_command_without_the_option_retry_takes_a_backfill_plugin(verb):
 def test_bench_advises_only_what_it_takes():
     command = (*BENCH, "--plugin", "Reclaim")
     assert gangsched_json(*command, "--plugin", *advised(r"\w+(?= or HDRF)", *command))[0]["pods"] == 4
-    assert "in place of bench use the pytest fixture" in said(*BENCH, "--plugin", "EasyBackfill")
+    assert "bench cannot, but the pytest fixture" in said(*BENCH, "--plugin", "EasyBackfill")
 
 
 def test_the_advised_file_lists_a_lone_pod():
