@@ -1,5 +1,7 @@
 """The replicated jobs ``a`` and ``a-0`` of a JobSet would give their pods equal names, yet each counts only its own."""
 
+from pathlib import Path
+
 import pytest
 
 from gangsched import Engine, GangschedError, make_node, replay_trace
@@ -63,3 +65,17 @@ def test_names_that_are_too_long_to_keep_apart_are_refused():
     engine = started(with_second("a-x"))
     engine.run()
     assert engine.now == 20 * SECOND
+
+
+@pytest.mark.parametrize(("when", "new_pods", "end"), [("early", 0, 30), ("late", 8 - 5, 45 + 3 * 7)])
+def test_an_old_checkpoint_keeps_the_completions_that_had_succeeded(when, new_pods, end):
+    """2.0.0 saved these. Never write the files again. In both, ``a`` has 3 completions of 10 s.
+
+    Early, at second 8, the only completion of ``a-0`` has succeeded, and index 0 of ``a`` still runs. Late, at second
+    40, 5 of its 8 completions of 7 s have. A sixth runs until second 45, but does not count under its old name.
+    """
+    engine = Engine.load(Path(__file__).parent / "stored" / f"job-set-names-{when}-2.0.0.json.gz")
+    names = set()
+    engine.on_report.append(lambda _: names.update(engine.cluster.pods))
+    assert (state_after(engine, end - 1), state_after(engine, end)) == ("active", "complete")
+    assert sum(name.startswith("default/s-a-0-0--") for name in names) == new_pods
