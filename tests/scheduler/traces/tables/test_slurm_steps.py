@@ -26,6 +26,12 @@ def test_a_step_may_have_a_decimal_comma(tmp_path):
     assert jobs(tmp_path, "User", "701|ann", "701,0|", "701,1|") == ["701"]
 
 
+@pytest.mark.parametrize("column", ["User", "JobName"])
+def test_an_id_with_a_thousands_separator_is_a_job(tmp_path, column):
+    rows = ("998|ann", "1,001|ann", "1001.batch|", "123,456|bob")
+    assert jobs(tmp_path, column, *rows) == ["998", "1,001", "123,456"]
+
+
 @pytest.mark.parametrize("user", ["ann", ""])
 def test_a_requeued_job_keeps_both_runs(tmp_path, user):
     assert jobs(tmp_path, "User", f"701|{user}", f"701|{user}") == ["701", "701"]
