@@ -63,11 +63,17 @@ def test_a_title_or_a_summary_above_the_header_is_skipped(replay, title):
     assert names(replay(f"{title}\n{JOBS},,,\n")) == ["train", "tune"]
 
 
-@pytest.mark.parametrize(("name", "others"), [("max", ["train", "tune"]), ("total", ["eval", "bert"])])
+@pytest.mark.parametrize(
+    ("name", "others"), [("max", ["train", "tune"]), ("Max", ["Nora", "Paul"]), ("total", ["eval", "bert"])]
+)
 def test_a_sorted_job_that_is_named_like_a_summary_is_refused(replay, name, others):
     rows = "".join(f"{other},0,100,8\n" for other in others)
     with pytest.raises(GangschedError, match=r"jobs\.csv:1: found a row above the header; move line 2 "):
         replay(f"{name},20,100,8\nname,submit,duration,gpus\n{rows}")
+
+
+def test_a_maximum_is_skipped_if_no_sorting_has_put_it_there(replay):
+    assert names(replay(f"Max,20,100,8\n{JOBS}eval,20,100,8\n")) == ["train", "tune", "eval"]
 
 
 def test_a_summary_in_lower_case_is_skipped_if_no_sorting_has_put_it_there(replay):
