@@ -327,6 +327,26 @@ def test_the_time_until_a_failed_pod_is_replaced_is_delay(minimum, delay):
     assert (job["outcome"], job["completion"], job["delay"]) == ("succeeded", 3600 + delay, delay)
 
 
+@pytest.mark.parametrize(("is_replaced", "outcome", "queued"), [(True, "succeeded", 300), (False, "failed", 0)])
+def test_a_failed_job_that_regains_its_minimum_was_queued_only_if_it_goes_on(is_replaced, outcome, queued):
+    """It stands still for five minutes, until its minimum is lowered."""
+    objects = gang("a", "1h", pods=2)
+    engine, recorder = recorded(2)
+    engine.apply(objects)
+    engine.run_until("20m")
+    engine.fail(objects[-1])
+    engine.run_until("25m")
+    engine.apply(gang("a", "1h", pods=2, minimum=1)[0])
+    engine.run_until("30m")
+    if is_replaced:
+        engine.apply(objects[-1])
+    engine.run()
+    [job] = recorder.result().whole_jobs
+    assert (job["outcome"], job["queued"]) == (outcome, queued)
+    if is_replaced:
+        assert job["delay"] == job["completion"] - 3600 == 1200 + 300 + 300 / 2
+
+
 def job_in_group(**spec):
     """A Job whose pods of an hour join the hand-written PodGroup g."""
     container = {"name": "c", "image": "i", "resources": {"limits": {"nvidia.com/gpu": 8}}}
