@@ -55,7 +55,9 @@ class BackfillCalls:
 
         Without that member, a tree that is bound in part counts as the first waiting job, and reclaiming goes untold.
         """
-        if reason is not Reason.IN_TURN and (out_of_turn := getattr(self.plugin, "popped_to_reclaim", None)):
+        if reason is Reason.BEGUN and (as_begun := getattr(self.plugin, "_popped_as_begun", None)):
+            as_begun(job)
+        elif reason is not Reason.IN_TURN and (out_of_turn := getattr(self.plugin, "popped_to_reclaim", None)):
             out_of_turn(job)
         elif reason is not Reason.TO_RECLAIM:
             self.plugin.popped(job, ahead_of)

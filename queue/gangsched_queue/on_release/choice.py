@@ -17,6 +17,8 @@ class Reason(Enum):
     """A Backfill plugin holds the job back, but it has a nomination, or may reclaim its queue's share."""
     BOUND_IN_PART = auto()
     """The job holds nodes below its minimum, and so need not wait for its turn."""
+    BEGUN = auto()
+    """As with ``BOUND_IN_PART``, but a Backfill plugin holds the job back, so only the pods that it needs may pass."""
 
 
 class Choice(NamedTuple):

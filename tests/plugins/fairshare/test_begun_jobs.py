@@ -32,6 +32,11 @@ def replace_pod(engine, pod):
     engine.apply(successor_of(pod))
 
 
+def timed(objects, duration="1000s"):
+    group, *pods = objects
+    return [evolve(group, annotations={**group.annotations, DURATION: duration}), *pods]
+
+
 def above_its_share(objects, **options):
     """Start a job of queue a on 8 GPUs, and then halve that queue's share."""
     engine, _ = play([node("n", 8), queue("a"), queue("b"), *objects], RIVAL, policy="proportion", **options)
@@ -150,11 +155,6 @@ def test_a_users_limit_refuses_a_lost_pod(retry):
 @pytest.mark.parametrize("backfill", ["EasyBackfill", "ConservativeBackfill", "NoBackfill"])
 def test_backfill_keeps_no_lost_pod_behind_a_job_that_waits_for_the_gangs_end(backfill, accelerators):
     """The rival goes first and needs all nodes. The gang's 1,000 s end by 1,100 s, even if it starts anew."""
-
-    def timed(objects):
-        group, *pods = objects
-        return [evolve(group, annotations={**group.annotations, DURATION: "1000s"}), *pods]
-
     objects = timed(gang("j", "a", 6, 6))
     cluster = [*(node(f"n{at}", 1) for at in range(7)), queue("a"), queue("b"), *objects]
     options = {"policy": "drf", "plugins": [backfill], "accelerators": accelerators}
@@ -168,6 +168,27 @@ def test_backfill_keeps_no_lost_pod_behind_a_job_that_waits_for_the_gangs_end(ba
     assert by_job(engine.bindings) == {"j": 6}
     engine.run_until("1500s")
     assert by_job(engine.bindings) == {"rival": 7}
+
+
+@pytest.mark.parametrize("accelerators", [True, False])
+@pytest.mark.parametrize("backfill", ["EasyBackfill", "ConservativeBackfill"])
+def test_the_optional_pods_of_a_gang_that_lost_a_node_pass_no_reservation(backfill, accelerators):
+    """The gang needs 2 nodes. Of the 11 that are left, the rival can spare 3, and gets its 8 when "later" ends."""
+    objects = timed(gang("j", "a", 8, 2), "5000s")
+    others = [*timed(gang("old", "c", 4, 4)), *timed(gang("brief", "c", 4, 4), "100s")]
+    engine = Engine(finish_by_duration=True, policy="drf", plugins=[backfill], accelerators=accelerators)
+    engine.apply([*(node(f"n{at}", 1) for at in range(12)), *map(queue, "abc")])
+    engine.apply([*others, *timed(gang("later", "c", 2, 2), "1200s")])
+    engine.run_until("1s")
+    engine.apply(objects)
+    engine.run_until("5s")
+    engine.apply(timed(gang("rival", "b", 8, 8)))
+    engine.run_until("200s")
+    engine.delete(f"node/{engine.bindings[objects[1].key]}")
+    engine.run_until("500s")
+    assert 2 <= by_job(engine.bindings)["j"] <= 3
+    engine.run_until("1200s")
+    assert by_job(engine.bindings)["rival"] == 8
 
 
 @pytest.mark.parametrize("backfill", ["EasyBackfill", "ConservativeBackfill", "NoBackfill"])
