@@ -78,3 +78,16 @@ def test_a_maximum_is_skipped_if_no_sorting_has_put_it_there(replay):
 
 def test_a_summary_in_lower_case_is_skipped_if_no_sorting_has_put_it_there(replay):
     assert names(replay(f"total,10,200,16\n{JOBS}")) == ["train", "tune"]
+
+
+@pytest.mark.parametrize(
+    ("date", "header", "cells"),
+    [
+        ("Tue Jan  5 18:04:44 2027", "NODELIST PARTITION CPUS MEMORY GRES", "main 8 64000 gpu:8"),
+        ("Fri Jan 15 08:04:44 2027", "NODELIST STATE CPUS MEMORY GRES", "idle 8 64000 gpu:8"),
+        ("Tue Jan  5 18:04:44 UTC 2027", "NODELIST PARTITION CPUS MEMORY GRES NODES", "main 8 64000 gpu:8 1"),
+    ],
+)
+def test_the_date_that_sinfo_prints_above_its_table_is_skipped(replay, date, header, cells):
+    result = replay(nodes=f"{date}\n{header}\nc1 {cells}\nc2 {cells}\n")
+    assert [job["wait"] for job in result.jobs] == [0, 0]
