@@ -4,7 +4,17 @@ import pytest
 
 from tests.decisions.pinned import REWRITE, RUNS, pinned, played
 
+EACH_POLICY_AND_EACH_ROUTE = [
+    *("trace-kube", "trace-proportion", "trace-kueue-topology"),
+    *("lost-node-conservative", "lost-node-srtf", "lost-node-drf+Reclaim"),
+    *("table-strict-fifo", "table-sjf", "table-fairshare", "table-proportion+Proportion.borrow=true"),
+    *("run-until-hdrf", "run-until-easy"),
+    *("advance-fifo", "advance-volcano"),
+    *("dump-drf", "dump-kueue", "dump-kueue-topology"),
+]
 
+
+@pytest.mark.quick(only=EACH_POLICY_AND_EACH_ROUTE)
 @pytest.mark.parametrize("route, policy", RUNS)
 def test_each_job_starts_as_pinned(route, policy):
     expected = pinned()[route, policy]

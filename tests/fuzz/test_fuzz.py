@@ -21,6 +21,7 @@ from tests.fuzz.sense import check_objects, check_run
 FIXTURE = [HealthCheck.function_scoped_fixture]
 
 
+@pytest.mark.quick(only=["configurations", "scenarios"])
 @pytest.mark.parametrize("kind", READERS)
 def test_damaged_input_is_accepted_or_refused_in_one_line(kind: str, tmp_path: Path) -> None:
     @settings(max_examples=examples(10 * SHARES[kind]), deadline=None, suppress_health_check=FIXTURE, database=None)

@@ -170,6 +170,7 @@ def _check(case: Json) -> None:
     recorded.check_hints()
 
 
+@pytest.mark.quick(only=["PodTopologySpread/zone-skew-1"])
 @pytest.mark.parametrize("case", list(_rows()), ids=lambda case: case["name"])
 def test_row(case: Json) -> None:
     _check(case)

@@ -202,7 +202,7 @@ def test_any_weights_and_resources(seed):
     assert_same_without_best_first(seed, config=configuration(resources, scorers, strategy))
 
 
-@pytest.mark.quick(seeds=(0,), without=("easy",))
+@pytest.mark.quick(only=["drf-0"])
 @pytest.mark.parametrize("seed", seeds(2, 40))
 @pytest.mark.parametrize("policy", ["drf", "proportion", "easy"])
 def test_turns_queue_limits_and_backfill(policy, seed):
@@ -217,7 +217,7 @@ def test_reclaim(policy, seed):
     assert any(isinstance(each, Evict) and each.reclaims_for for report in reports for each in report["decisions"])
 
 
-@pytest.mark.quick(only=["Emptiest-0", "Pack-0", "NotesForPreBind-0"])
+@pytest.mark.quick(only=["Emptiest-0"])
 @pytest.mark.parametrize("seed", seeds(1, 20))
 @pytest.mark.parametrize("plugin", [Emptiest, InvertedFit, *PLUGINS])
 def test_users_plugins(plugin, seed):
@@ -287,6 +287,7 @@ def first_cycle(monkeypatch, objects, **options):
     return sum(map(bool, calls)), len(engine.bindings)
 
 
+@pytest.mark.quick(only=["a gang"])
 @pytest.mark.parametrize(("objects", "bound"), JOBS.values(), ids=JOBS)
 def test_a_new_kind_of_group_is_simulated_in_few_placements(monkeypatch, objects, bound):
     simulations, bindings = first_cycle(monkeypatch, objects)

@@ -70,6 +70,7 @@ def job_of(decision):
     return decision.pod.split("/")[1].split("-")[0]
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", seeds(12, 240))
 def test_each_job_within_its_queues_limit_starts_and_ends(seed):
     engine, jobs, possible = start(seed, idle=True)

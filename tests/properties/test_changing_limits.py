@@ -176,7 +176,7 @@ class Story:
 
 
 @pytest.mark.parametrize("seed", chosen_seeds(2 * len(SETUPS), 110))
-@pytest.mark.quick(seeds=range(len(SETUPS)))
+@pytest.mark.quick(only=["4", "7"])
 def test_an_engine_and_its_forks_decide_as_the_plain_engine(seed):
     plain = Story(seed, accelerators=False).play()
 

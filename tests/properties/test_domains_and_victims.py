@@ -12,7 +12,7 @@ STEPS = 25
 FEW = 3
 
 
-@pytest.mark.quick(only=[f"0-{theme}" for theme in (*list(THEMES)[::3], "spread")])
+@pytest.mark.quick(only=["0-full nodes and priorities"])
 @pytest.mark.parametrize("theme", THEMES)
 @pytest.mark.parametrize("seed", seeds(1, FEW))
 def test_columns_equal_the_oracle(theme: str, seed: int) -> None:

@@ -95,7 +95,7 @@ def story(seed, *, renames):
     return change
 
 
-@pytest.mark.quick(seeds=range(3))
+@pytest.mark.quick(only=["0", "1"])
 @pytest.mark.parametrize("seed", seeds(24, 150))
 def test_fresh_names_change_no_figure_of_a_replay(seed):
     def figures(renames):
@@ -119,7 +119,7 @@ def test_fresh_names_change_no_figure_of_a_replay(seed):
         assert reused == fresh
 
 
-@pytest.mark.quick(seeds=range(3))
+@pytest.mark.quick(only=["2"])
 @pytest.mark.parametrize("seed", seeds(24, 150))
 def test_fresh_names_and_forks_change_no_end_in_an_engine(seed):
     def ends(*, renames, forks):

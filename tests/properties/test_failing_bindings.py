@@ -151,7 +151,7 @@ def lived(seed, *, copies):
     return life, jobs
 
 
-@pytest.mark.quick(seeds=range(4))
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", seeds(12, 200))
 def test_passing_failures_cost_no_gang_a_node(seed):
     life, jobs = lived(seed, copies=False)
@@ -162,7 +162,7 @@ def test_passing_failures_cost_no_gang_a_node(seed):
     assert lived(seed, copies=True)[0].binds == life.binds
 
 
-@pytest.mark.quick(seeds=range(4))
+@pytest.mark.quick(only=["3"])
 @pytest.mark.parametrize("seed", seeds(8, 100))
 def test_a_binding_that_always_fails_starves_nobody(seed):
     life = Life(seed, copies=False)

@@ -57,6 +57,7 @@ def stuck(queue):
 FLAT, DEPARTMENTS = ["a", "b", "s"], ["xa", "xs", "yb", "yc"]
 
 
+@pytest.mark.quick(only=["drf-layout0-0"])
 @pytest.mark.parametrize("seed", seeds(4, 100))
 @pytest.mark.parametrize(("policy", "layout"), [("drf", FLAT), ("hdrf", FLAT), ("hdrf", DEPARTMENTS)])
 def test_a_queue_that_still_waits_has_its_weighted_part_of_the_cluster(policy, layout, seed):
@@ -100,6 +101,7 @@ def change_a_job(accounts, jobs, name, rng):
         accounts.start_job(key)
 
 
+@pytest.mark.quick(only=["paper-0"])
 @pytest.mark.parametrize("seed", seeds(4, 100))
 @pytest.mark.parametrize("mode", ["paper", "upstream"])
 def test_the_kept_keys_are_those_of_a_new_tree(mode, seed):

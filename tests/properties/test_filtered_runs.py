@@ -49,6 +49,7 @@ def decisions(core, seed):
     return made
 
 
+@pytest.mark.quick(only=["CountsThroughHandle-True-0"])
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 12))])
 @pytest.mark.parametrize(
     ("plugin", "plans"), [(ByNode, True), (CountsThroughHandle, True), (CountsPods, False), (ByName, False)]

@@ -123,7 +123,7 @@ def job_story(seed, steps, path, **options):
     assert all(engine.shares() == first.shares() for engine in engines)
 
 
-@pytest.mark.quick(only=["easy-0", "srtf-0", "kueue-0", "None-0"])
+@pytest.mark.quick(only=["easy-0"])
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(6, 9))])
 @pytest.mark.parametrize("policy", [*POLICIES, None])
 def test_copies_under_each_policy_and_with_skipped_retries(policy, seed, tmp_path):

@@ -140,7 +140,7 @@ def test_a_nightly_gate_starts_all_its_jobs_and_only_at_night(policy, seed):
         assert any(start <= night + LATE[policy] and night < end for _, start, end in runs), night
 
 
-@pytest.mark.quick(only=["kube-0", "fifo-0", "easy-0", "hdrf-0", "kueue-0", "volcano-0"])
+@pytest.mark.quick(only=["kube-0"])
 @pytest.mark.parametrize("seed", seeds(1, 2))
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_gate_that_always_passes_changes_no_start(policy, seed):
@@ -152,6 +152,7 @@ def test_a_gate_that_always_passes_changes_no_start(policy, seed):
         assert starts == [(pod["pod"], pod["bound"], pod["node"]) for pod in without]
 
 
+@pytest.mark.quick(only=["kube-Budget-0"])
 @pytest.mark.parametrize("seed", seeds(1, 4))
 @pytest.mark.parametrize("gate", [Budget, Nightly])
 @pytest.mark.parametrize("policy", STALE)

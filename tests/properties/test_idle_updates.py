@@ -80,6 +80,9 @@ def story(policy, kind, *, has_updates):
             applied += manifests
 
 
+@pytest.mark.quick(
+    only=["volcano-Job", "kueue-VolcanoJob", "kueue-DynamoGraphDeployment", "volcano-PodGroup with pods"]
+)
 @pytest.mark.parametrize(("policy", "kind"), sample()[::2])  # each kind has three rows, so none is left out
 def test_an_idle_update_changes_nothing(policy, kind):
     silent = list(story(policy, kind, has_updates=False))

@@ -190,7 +190,7 @@ def as_file(events, folder):
     return file
 
 
-@pytest.mark.quick(seeds=[0, 1, 2, 3])
+@pytest.mark.quick(only=["2", "3"])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_every_output_equals_the_plain_engines(seed, tmp_path, monkeypatch):
     draw = random.Random(seed)
@@ -203,7 +203,7 @@ def test_every_output_equals_the_plain_engines(seed, tmp_path, monkeypatch):
     assert path_of_equal_replay(trace, monkeypatch, folder, **options) == "job-level"
 
 
-@pytest.mark.quick(seeds=[0, 1])
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 4])
 def test_a_cluster_with_many_node_states_gives_the_same_outputs(seed, monkeypatch):
     draw = random.Random(seed)
@@ -212,7 +212,7 @@ def test_a_cluster_with_many_node_states_gives_the_same_outputs(seed, monkeypatc
     assert path_of_equal_replay(events, monkeypatch, **options) == "job-level"
 
 
-@pytest.mark.quick(seeds=[0, 1])
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", SEEDS[: len(SEEDS) // 4])
 def test_a_grace_period_or_a_job_that_never_preempts_takes_the_engine(seed, monkeypatch):
     draw = random.Random(seed)

@@ -89,6 +89,7 @@ def has_the_harm_of_each_pod(_, harm, candidates, *others):
     )
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", seeds(8, 100))
 def test_the_pods_that_only_go_together(seed, after_each):
     after_each(Candidates, "_consider", weighs_as_each_pod_alone)

@@ -25,6 +25,7 @@ from tests.budget import seeds
 from tests.properties.preemption_story import HOST, history, node, with_rules
 
 
+@pytest.mark.quick(only=["0", "1"])
 @pytest.mark.parametrize("seed", seeds(16, 400))
 def test_a_story_is_the_same_without_accelerators(seed):
     assert history(seed) == history(seed, accelerators=False)
@@ -226,6 +227,7 @@ def calls_heard(preemptor, *other_plugins, **options):
     return heard
 
 
+@pytest.mark.quick(only=["spread"])
 @pytest.mark.parametrize(
     ("preemptor", "calls"),
     [

@@ -96,6 +96,7 @@ SERVICES = {
 }
 
 
+@pytest.mark.quick(only=["own label"])
 @pytest.mark.parametrize("service", SERVICES.values(), ids=SERVICES)
 def test_unrelated_services_add_no_selector_matches_to_a_pod(service, monkeypatch):
     calls, matches = [], LabelMatcher.matches

@@ -174,6 +174,7 @@ class Story:
             assert any(words in warning for warning in engine.warnings for words in said), holders
 
 
+@pytest.mark.quick(only=["0-volcano-never", "0-kueue-never"])
 @pytest.mark.parametrize("gangs", ["never", "always"])
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("seed", seeds(1, 40))
@@ -190,6 +191,7 @@ def torch_job(row):
     return kubeflow("PyTorchJob", {"Master": role(1, each), "Worker": role(row["pods"] - 1, each)}, row["name"])
 
 
+@pytest.mark.quick(only=["0-fifo-False"])
 @pytest.mark.parametrize("has_gangs", [False, True])
 @pytest.mark.parametrize("policy", ["fifo", "strict-fifo"])
 @pytest.mark.parametrize("seed", seeds(1, 20))

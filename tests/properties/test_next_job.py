@@ -34,6 +34,7 @@ def first_under_proportion(engine):
     return min((each for each in engine.shares().queues if each.pods), key=lambda each: each.share)
 
 
+@pytest.mark.quick(only=["0-drf"])
 @pytest.mark.parametrize("policy", ["drf", "hdrf", "proportion"])
 @pytest.mark.parametrize("seed", seeds(3, 20))
 def test_the_job_that_top_calls_next_takes_a_new_node(policy, seed):

@@ -86,7 +86,7 @@ def bindings_after_trying_every_job(engine):
     return copy.bindings
 
 
-@pytest.mark.quick(only=["0-proportion", "0-fairshare", "0-drf+Reclaim", "0-hdrf+preemption", "0-kube", "0-both"])
+@pytest.mark.quick(only=["0-drf+Reclaim", "0-hdrf+preemption"])
 @pytest.mark.parametrize("setup", SETUPS)
 @pytest.mark.parametrize("seed", seeds(2, 15))
 def test_trying_every_job_starts_none(seed, setup):

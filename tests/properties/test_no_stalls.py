@@ -169,6 +169,7 @@ def _short_outage(monkeypatch):
     monkeypatch.setattr("gangsched.host.time.playback.LONGEST_BIND_FAILURE_PLAYED", 20 * SECOND)
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", seeds(24, 200))
 def test_run_until_starts_each_job_soon(seed):
     scene = Scene(seed)
@@ -177,6 +178,7 @@ def test_run_until_starts_each_job_soon(seed):
     scene.engine.core._check()
 
 
+@pytest.mark.quick(only=["3", "5"])
 @pytest.mark.parametrize("seed", seeds(24, 200))
 def test_run_ends_only_when_each_sound_job_has_started(seed):
     scene = Scene(seed)
@@ -184,6 +186,7 @@ def test_run_ends_only_when_each_sound_job_has_started(seed):
     scene.assert_started(with_recovered=False)
 
 
+@pytest.mark.quick(only=["2"])
 @pytest.mark.parametrize("seed", seeds(12, 100))
 def test_a_replay_ends_only_when_each_sound_job_has_started(seed):
     scene = Scene(seed)
@@ -195,6 +198,7 @@ def test_a_replay_ends_only_when_each_sound_job_has_started(seed):
     scene.assert_started(with_recovered=False)
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", seeds(12, 100))
 def test_a_copy_from_a_callback_forgets_no_job_that_has_stepped_aside(seed, tmp_path):
     scene, copies = Scene(seed), []

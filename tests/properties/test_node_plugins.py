@@ -79,6 +79,7 @@ def test_what_the_properties_are_about() -> None:
     assert {"PodTopologySpread", "InterPodAffinity", "ImageLocality"} < set(SCORERS)
 
 
+@pytest.mark.quick(only=["VolumeBinding"])
 @pytest.mark.parametrize("name", SCORERS)
 @given(seeds)
 def test_scores_lie_between_0_and_100_once_they_are_normalised(name: str, seed: int) -> None:
@@ -86,6 +87,7 @@ def test_scores_lie_between_0_and_100_once_they_are_normalised(name: str, seed: 
     assert all(0 <= score <= 100 for score in Judge(name, nodes, running).scores(incoming, normalized=True).values())
 
 
+@pytest.mark.quick(only=["NodeName"])
 @pytest.mark.parametrize("name", [name for name in FILTERS if name in LOCAL])
 @given(seeds)
 def test_a_verdict_of_a_plugin_of_locality_node_is_the_same_whatever_becomes_of_another_node(
@@ -103,6 +105,7 @@ def test_a_verdict_of_a_plugin_of_locality_node_is_the_same_whatever_becomes_of_
     assert {node: told for node, told in after.items() if node != other} == before
 
 
+@pytest.mark.quick(only=["TaintToleration"])
 @pytest.mark.parametrize("name", [name for name in SCORERS if name in LOCAL])
 @given(seeds)
 def test_a_raw_score_of_a_plugin_of_locality_node_is_the_same_whatever_pods_another_node_has(

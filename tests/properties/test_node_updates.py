@@ -96,6 +96,7 @@ STORIES = {
 }
 
 
+@pytest.mark.quick(only=["reclaim-0", "conservative-0", "preemption on release-0"])
 @pytest.mark.parametrize("seed", seeds(2, 6))
 @pytest.mark.parametrize("story", STORIES)
 def test_a_replay_with_node_updates_gives_the_plain_decisions(story, seed, monkeypatch):
@@ -131,6 +132,7 @@ def started(**options):
     return engine
 
 
+@pytest.mark.quick(only=["options0-good-True"])
 @pytest.mark.parametrize(
     "options, health, is_kept",
     [

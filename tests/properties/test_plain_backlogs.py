@@ -205,13 +205,13 @@ def statuses(engine):
     return {key: each.status for key, each in engine.cluster.pods.items()}
 
 
-@pytest.mark.quick(seeds=range(len(TRAITS)))
+@pytest.mark.quick(only=["7"])
 @pytest.mark.parametrize("seed", seeds(len(TRAITS), 27))
 def test_kube_decides_as_without_accelerators(seed):
     Story("kube", seed).play()
 
 
-@pytest.mark.quick(seeds=range(len(TRAITS)))
+@pytest.mark.quick(only=["0", "7"])
 @pytest.mark.parametrize("seed", seeds(len(TRAITS), 27))
 def test_a_session_decides_as_without_accelerators(seed):
     Story("volcano", seed).play()

@@ -60,6 +60,7 @@ class RefusesFirst:
         return unschedulable("not this pod") if pod.name.startswith("a") and pod.name.endswith("-0") else None
 
 
+@pytest.mark.quick(only=["cluster0-demands0-expected0-options0"])
 @pytest.mark.parametrize("options", SORTS)
 @pytest.mark.parametrize(
     "cluster, demands, expected",
@@ -84,6 +85,7 @@ def test_a_refused_pod_does_not_hold_up_its_siblings(options):
     assert held(started(node(cpu=8), rivals, plugins=[RefusesFirst], **options)) == [4, 4]
 
 
+@pytest.mark.quick(only=["options0"])
 @pytest.mark.parametrize("options", BOTH_RETRIES)
 def test_a_fork_a_checkpoint_and_a_dump_go_on_fairly(options, tmp_path):
     engine = started(node(cpu=3), workload("a"), **options)
@@ -127,6 +129,7 @@ def elastic_group(name):
     return [make_pod_group(name).min_count(1).obj(), *make_pods(8, name).requests(cpu=1).in_group(name).obj()]
 
 
+@pytest.mark.quick(only=["rival0-plugins0-expected0"])
 @pytest.mark.parametrize(
     "rival, plugins, expected",
     [
@@ -208,6 +211,7 @@ def test_training_jobs_without_gangs_take_no_turns():
     assert held(started(node(cpu=4), training("a"), training("b"), policy="drf")) == [4, 0]
 
 
+@pytest.mark.quick(only=["options0"])
 @pytest.mark.parametrize("options", BOTH_RETRIES)
 def test_a_binding_does_not_sort_all_siblings_again(options, monkeypatch):
     calls, share = [], DominantBook.share
@@ -295,6 +299,7 @@ def story(engine, seed):
     return seen
 
 
+@pytest.mark.quick(only=["options2-0"])
 @pytest.mark.parametrize("seed", seeds(2, 12))
 @pytest.mark.parametrize(
     "options",

@@ -78,6 +78,7 @@ def random_job(draw, name, priority):
     return tree
 
 
+@pytest.mark.quick(only=["random_scores-0"])
 @pytest.mark.parametrize("seed", seeds(4, 60))
 @pytest.mark.parametrize("random_profile", [random_shape, random_scores, random_shape_and_scores])
 def test_bindings_and_victims_equal_those_without_accelerators(random_profile, seed):

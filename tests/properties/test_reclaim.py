@@ -74,7 +74,7 @@ def assert_all_decide_alike(seed, tmp_path, **options):
     assert others == [expected] * 3
 
 
-@pytest.mark.quick(seeds=[0, 6])
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", seeds(8, 80))
 def test_skipping_a_fork_and_a_checkpoint_decide_as_a_run_that_tries_every_job(seed, tmp_path):
     assert_all_decide_alike(seed, tmp_path)
@@ -96,6 +96,7 @@ def test_with_an_age_they_decide_alike_too(seed, ages, retry, tmp_path):
     assert_all_decide_alike(seed, tmp_path, plugin_args=ages, retry="on-release" if has_backfill else retry)
 
 
+@pytest.mark.quick(only=["173"])
 @pytest.mark.parametrize("seed", [45, 173])
 def test_a_victim_gets_no_loan_for_the_share_that_it_has_freed(seed):
     engine, jobs = start(seed)

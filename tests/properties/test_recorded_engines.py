@@ -183,18 +183,21 @@ def check_laws(seed, policy, *, first=(), plugins=()):
     assert_same(on_the_way[cut], replayed(events, until=cut, **options))
 
 
+@pytest.mark.quick(only=["0-kueue"])
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("seed", seeds(1, 12))
 def test_a_loop_gets_the_replays_result_under_each_policy(policy, seed):
     check_laws(seed * len(POLICIES) + POLICIES.index(policy), policy)
 
 
+@pytest.mark.quick(only=["0-volcano"])
 @pytest.mark.parametrize("policy", ["kube", "drf", "volcano", "kueue"])
 @pytest.mark.parametrize("seed", seeds(1, 8))
 def test_a_loop_gets_the_replays_result_with_a_pool(policy, seed):
     check_laws(seed, policy, first=[POOL])
 
 
+@pytest.mark.quick(only=["0-WaitsAtPermit-kube"])
 @pytest.mark.parametrize("policy", ["kube", "proportion", "kueue"])
 @pytest.mark.parametrize("plugin", [WaitsAtPermit, Evaluates])
 @pytest.mark.parametrize("seed", seeds(1, 8))

@@ -45,6 +45,7 @@ def engine_with_a_past(rng, config, random_job):
     return engine
 
 
+@pytest.mark.quick(only=["config1-volcano_job"])
 @pytest.mark.parametrize(
     ("config", "random_job"), [(None, batch_job), (conf("allocate, preempt", "predicates"), volcano_job)]
 )

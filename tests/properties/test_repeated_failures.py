@@ -148,6 +148,7 @@ WAITING = {
 }
 
 
+@pytest.mark.quick(only=["a gang with anti-affinity-sampling"])
 @pytest.mark.parametrize("setup", ["default", "sampling", "reads pods"])
 @pytest.mark.parametrize("objects", WAITING.values(), ids=WAITING)
 def test_a_year_of_waiting_costs_a_few_cycles(tmp_path, objects, setup):
@@ -160,6 +161,7 @@ def test_a_year_of_waiting_costs_a_few_cycles(tmp_path, objects, setup):
     assert cycles < 10
 
 
+@pytest.mark.quick(only=["sampling"])
 @pytest.mark.parametrize("setup", ["sampling", "reads nodes"])
 def test_equal_gangs_share_one_failure(tmp_path, setup):
     jobs = (each for i in range(40) for each in (group(f"g{i}", 1), pod(f"p{i}", "4", f"g{i}", "100s")))
@@ -190,6 +192,7 @@ def test_a_fork_and_run_go_on_from_the_skipped_retries():
     assert after == [[(12, 3630 * SECOND)]] * 3
 
 
+@pytest.mark.quick(only=["OpensLater-backoff-True"])
 @pytest.mark.parametrize(
     "plugin, retry, told", [(OpensLater, "backoff", True), (OpensLater, "on-release", False), (OneOfAnApp, None, False)]
 )

@@ -61,6 +61,7 @@ def witnessed(report):
     return lost
 
 
+@pytest.mark.quick(only=["5"])
 @pytest.mark.parametrize("seed", range(30))
 def test_the_print_and_the_logs_name_the_groups_that_lost_a_pod(seed):
     traced = play(seed, plugins=[Witness], tracing=True)

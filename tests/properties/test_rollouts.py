@@ -119,6 +119,7 @@ def without_steps(story):
     return engine
 
 
+@pytest.mark.quick(only=["0-Deployment"])
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("seed", seeds(24, 140))
 def test_a_rollout_keeps_to_its_limits(kind, seed):
@@ -140,6 +141,7 @@ def test_a_rollout_keeps_to_its_limits(kind, seed):
         engine.run()
 
 
+@pytest.mark.quick(only=["0-Deployment"])
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("seed", seeds(8, 24))
 def test_with_room_the_steps_end_where_a_replacement_at_once_does(kind, seed):
@@ -153,6 +155,7 @@ def test_with_room_the_steps_end_where_a_replacement_at_once_does(kind, seed):
         assert ready(engines[0]) == story.replicas
 
 
+@pytest.mark.quick(only=["0-Deployment"])
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("seed", seeds(8, 20))
 def test_a_fork_and_a_checkpoint_go_on_as_the_original(kind, seed, tmp_path):
@@ -173,6 +176,7 @@ def test_a_fork_and_a_checkpoint_go_on_as_the_original(kind, seed, tmp_path):
             assert placed(each) == placed(engine), name
 
 
+@pytest.mark.quick(only=["0-Deployment"])
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("seed", seeds(8, 24))
 def test_a_workload_that_keeps_its_template_takes_no_steps(kind, seed):

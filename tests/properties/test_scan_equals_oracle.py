@@ -43,7 +43,7 @@ def test_a_random_story(seed, cores, monkeypatch):
             drive.take(story, rng)
 
 
-@pytest.mark.quick(seeds=range(len(PLUGINS)))
+@pytest.mark.quick(only=["2", "6"])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_gangs_in_racks(seed, cores):
     gangs = test_planned_runs.Queue(seed)

@@ -158,6 +158,7 @@ def decisions_of(engine, seconds):
     return found
 
 
+@pytest.mark.quick(only=["conservative-0"])
 @pytest.mark.parametrize("seed", seeds(2, 40))
 @pytest.mark.parametrize("scene", SCENES)
 def test_after_a_burst_an_engine_decides_as_its_fork(scene, seed):
@@ -261,6 +262,7 @@ def test_at_the_instant_of_its_arrival_a_gang_keeps_its_reservation_only_with_it
     assert list(engine.bindings) == [f"default/{first}-0"]
 
 
+@pytest.mark.quick(only=["a new minimum-False"])
 @pytest.mark.parametrize("forks", [False, True])
 @pytest.mark.parametrize("is_tree", [False, True], ids=["a new minimum", "a new child"])
 def test_a_job_that_is_edited_at_the_instant_of_its_arrival_keeps_its_reservation(is_tree, forks):
@@ -360,6 +362,7 @@ def test_reading_a_protected_pod_again_wakes_no_reclaimer():
     assert not engine.run_ready()
 
 
+@pytest.mark.quick(only=["4"])
 @pytest.mark.parametrize("earlier_jobs", [4, 14, 24])
 def test_an_anti_affinity_holds_after_the_templates_have_started_anew(earlier_jobs):
     """Counts from before the new start would subtract a departed pod that they never counted."""

@@ -90,7 +90,7 @@ def play(rows, plugin, settings):
     return (summary["decisions_hash"], summary["cycles"], Agent.calls), len(reports)
 
 
-@pytest.mark.quick(only=["Scores-True-one priority-quick", "FiltersAfterPreFilter-False-one priority-quick"])
+@pytest.mark.quick(only=["Scores-True-one priority-quick"])
 @pytest.mark.parametrize(
     "seeds",
     [steps(range(1, 2), range(2)), pytest.param(range(2, 30), marks=pytest.mark.slow)],

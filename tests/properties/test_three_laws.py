@@ -114,6 +114,7 @@ def starts_in_room_for_one_pod(cluster, job):
     return len(cluster.running(job))
 
 
+@pytest.mark.quick(only=["volcano-PaddleJob", "kueue-tree", "fifo-PodGroup with pods"])
 @on_the_sample(quick_half=0)
 def test_an_ended_job_holds_nothing_and_counts_for_no_later_job(policy, kind):
     limits = Random(f"{policy} {kind}").choice([[], [quota(8)]])
@@ -150,6 +151,7 @@ def behind_a_rival(policy):
     return cluster
 
 
+@pytest.mark.quick(only=["conservative-Deployment", "kube-DynamoGraphDeployment"])
 @on_the_sample(quick_half=1)
 def test_an_edited_waiting_job_fares_as_if_it_had_been_submitted_so(policy, kind):
     random = Random(f"{policy} {kind}")
@@ -173,6 +175,7 @@ def test_an_edited_waiting_job_fares_as_if_it_had_been_submitted_so(policy, kind
         assert fate(cluster, job) == expected or cluster.warnings() - unrelated, earlier
 
 
+@pytest.mark.quick(only=["volcano-gang"])
 @pytest.mark.parametrize(("policy", "kind"), [(policy, kind) for policy, kind in sample() if kind not in WORKLOADS])
 def test_a_job_may_arrive_in_several_calls(policy, kind):
     """A workload is one object, so only the other kinds can."""

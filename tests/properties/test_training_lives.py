@@ -178,6 +178,7 @@ class Life:
         self.call(Engine.run_until, self.engine.now + 7200 * SECOND)
 
 
+@pytest.mark.quick(only=["1-volcano-always"])
 @pytest.mark.parametrize("gangs", ["never", "always"])
 @pytest.mark.parametrize("policy", ["kube", "volcano", "kueue"])
 @pytest.mark.parametrize("seed", seeds(8, 40))

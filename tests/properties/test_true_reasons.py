@@ -106,6 +106,7 @@ def assert_reason(row, expected):
     assert row["why"] is None if expected is None else row["why"].startswith(expected), (row, expected)
 
 
+@pytest.mark.quick(only=["0-drf"])
 @pytest.mark.parametrize("policy", ["kube", "drf"])
 @pytest.mark.parametrize("seed", seeds(8, 40))
 def test_each_reason_is_the_flaw_of_its_own_submission(seed, policy):

@@ -51,7 +51,7 @@ def assert_sound(engine, nodes, jobs):
         assert not group.topology_key or len(set(racks[group.name])) == 1
 
 
-@pytest.mark.quick(seeds=[1, 3])
+@pytest.mark.quick(only=["1"])
 @pytest.mark.parametrize("seed", seeds(24, 400))
 def test_the_plain_engine_a_fork_and_a_checkpoint_take_the_same_turns(seed, tmp_path):
     nodes, weights, jobs = draw(seed)

@@ -180,7 +180,7 @@ ALWAYS_WATCHED = ("counting", "permit")
 CASES = [(kind, idle) for kind in OPTIONS for idle in (False, True) if not (idle and kind in ALWAYS_WATCHED)]
 
 
-@pytest.mark.quick(only=["kube-False-0", "jobs-False-0", "drf-True-0"])
+@pytest.mark.quick(only=["kube-False-0"])
 @pytest.mark.parametrize("seed", seeds(2, 20))
 @pytest.mark.parametrize(("kind", "idle"), CASES)
 def test_an_unwatched_engine_equals_a_watched_one_after_every_call(kind, idle, seed, tmp_path):

@@ -131,6 +131,7 @@ def random_replay(seed):
     return random_trace(draw), SETUPS[seed % len(SETUPS)] | options
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", chosen_seeds(len(SETUPS), 100))
 def test_a_replay_equals_that_of_the_plain_engine(seed):
     events, options = random_replay(seed)
@@ -206,6 +207,7 @@ def life(seed, *, accelerators, forks):
     return states
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", chosen_seeds(len(SETUPS), 100))
 def test_an_engine_and_its_forks_decide_as_the_plain_engine_while_jobs_are_edited(seed):
     plain = life(seed, accelerators=False, forks=False)

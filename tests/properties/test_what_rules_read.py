@@ -86,6 +86,7 @@ def assert_equal_engines(turns, *, with_stand_in=False, after_turn=lambda engine
 # --- several queues ---------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["Capacity-backoff-0"])
 @pytest.mark.parametrize("seed", seeds(4, 60))
 @pytest.mark.parametrize("retry", ["backoff", "on-release"])
 @pytest.mark.parametrize("sort", ["Capacity", "Proportion", "Reclaim"])
@@ -148,6 +149,7 @@ ODD_VALUES = {
 }
 
 
+@pytest.mark.quick(only=["annotations-None-0"])
 @pytest.mark.parametrize("seed", seeds(2, 30))
 @pytest.mark.parametrize("usual_key", [None, "usual"])
 @pytest.mark.parametrize("field", ODD_VALUES)
@@ -270,6 +272,7 @@ def test_the_override_of_a_subclass_counts(base, methods, options, seed):
 # --- disabled plugins -------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["GangScheduling-backoff-0"])
 @pytest.mark.parametrize("seed", seeds(2, 20))
 @pytest.mark.parametrize("retry", ["backoff", "on-release"])
 @pytest.mark.parametrize(
@@ -310,6 +313,7 @@ DECLARATIONS = {
 }
 
 
+@pytest.mark.quick(only=["columns-backoff-0", "guard-on-release-0"])
 @pytest.mark.parametrize("seed", seeds(2, 20))
 @pytest.mark.parametrize("retry", ["backoff", "on-release"])
 @pytest.mark.parametrize("declared", DECLARATIONS.values(), ids=DECLARATIONS)

@@ -59,6 +59,7 @@ def bound_by_job(engine):
     return {name: count for name, count in counts.items() if count}
 
 
+@pytest.mark.quick(only=["ReplicaSet-volcano-0"])
 @pytest.mark.parametrize("seed", seeds(1, 20))
 @pytest.mark.parametrize("setting", SETTINGS)
 @pytest.mark.parametrize("kind", KINDS)

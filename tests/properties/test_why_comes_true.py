@@ -137,7 +137,7 @@ def waiting_scene(seed):
     raise AssertionError("the job starts in every scene")
 
 
-@pytest.mark.quick(seeds=range(12))
+@pytest.mark.quick(only=["1", "3", "10"])
 @pytest.mark.parametrize("seed", seeds(120, 600))
 def test_an_answer_beside_a_pool_comes_true(seed):
     scene, engine = waiting_scene(seed)

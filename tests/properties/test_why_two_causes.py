@@ -62,7 +62,7 @@ def cases():
             yield pytest.param(pair, form, id="-".join((*pair, form)), marks=() if is_default else pytest.mark.slow)
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(only=["short-spread-pods", "short-scheduler-pods"])
 @pytest.mark.parametrize(("causes", "form"), list(cases()))
 def test_a_job_with_two_causes_gets_an_answer_and_remedies_that_work(causes, form):
     engine = m.loaded(*cluster(causes), *gang(causes, form), config=m.conf() if form == "volcano" else None)

@@ -118,7 +118,7 @@ def test_every_kind_is_covered():
     assert {kind.name for kind in BUILT_IN} <= CHAINS.keys()
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["Job"])
 @pytest.mark.parametrize("kind", CHAINS)
 def test_a_healthy_job_draws_no_alarm(kind):
     draw, job = random.Random(kind), WholeJob(kind)
@@ -129,7 +129,7 @@ def test_a_healthy_job_draws_no_alarm(kind):
     assert engine.why() == []
 
 
-@pytest.mark.quick(seeds=range(len(FAULTS)))
+@pytest.mark.quick(only=["2", "5", "7", "8", "10"])
 @pytest.mark.parametrize("seed", range(2 * len(CHAINS)))
 def test_a_job_with_a_fault_is_not_called_running(seed):
     draw, job = random.Random(seed), WholeJob([*CHAINS][seed % len(CHAINS)])

@@ -180,6 +180,7 @@ class Story:
         return self.seen
 
 
+@pytest.mark.quick(only=["2"])
 @pytest.mark.parametrize("seed", seeds(12, 300))
 def test_an_engine_decides_as_its_fork_and_as_without_accelerators(seed):
     assert Story(seed).play()["bindings"]
@@ -189,6 +190,7 @@ def test_the_stories_have_evictions_and_failed_bindings():
     assert set(Story(0).play()) == {"bindings", "failed bindings", "late failures", "evictions"}
 
 
+@pytest.mark.quick(only=["_observe_pod-1"])
 @pytest.mark.parametrize(
     ("source", "seed"), [("_observe_pod", 1), ("answered", 0), ("_observe_status", 0), ("close", 1)]
 )

@@ -122,6 +122,7 @@ def decisions(seed, convert):
     return made, dict(engine.bindings)
 
 
+@pytest.mark.quick(only=["2", "4"])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_manifests_get_the_decisions_of_their_objects(seed):
     expected = decisions(seed, list)

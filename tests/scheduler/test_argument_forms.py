@@ -110,6 +110,7 @@ def test_an_engine_takes_nested_lists():
     assert len(make_snapshot([[NODE]], [PODS], [[GROUP]]).nodes) == 1
 
 
+@pytest.mark.quick(only=["gang"])
 @pytest.mark.parametrize(
     "trace", [gang, lambda: iter(gang()), lambda: [{"gangsched_trace": 1}, {"t": 5, "add": gang()}]]
 )

@@ -65,6 +65,7 @@ def with_helper(name, **more):
     return type("OnlyB", (), {"filter": only_b, name: lambda self, state, pod, node: node.name != "b", **more})
 
 
+@pytest.mark.quick(only=["refuses"])
 @pytest.mark.parametrize(
     "name", ["refuses", "overused", "settle", "branch", "never_fits", "popped", "clears", "rests_on"]
 )

@@ -27,7 +27,7 @@ def next_to_start(engine):
     return {engine.cluster.pods[key].group_name for key in engine.bindings}
 
 
-@pytest.mark.quick(only=["kube", "conservative", "hdrf", "kueue", "volcano"])
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("old", POLICIES)
 def test_each_pair_of_presets_works(old):
     for new in POLICIES:

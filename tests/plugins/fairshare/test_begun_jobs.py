@@ -49,6 +49,7 @@ def above_its_share(objects, **options):
 WAYS = [{"retry": retry, "plugins": each} for retry in RETRIES for each in ([], ["DefaultPreemption"], ["Reclaim"])]
 
 
+@pytest.mark.quick(only=["{'retry': 'on-release', 'plugins': []}"])
 @pytest.mark.parametrize("options", [*WAYS, {"plugins": ["EasyBackfill"]}, {"accelerators": False}], ids=str)
 def test_a_gang_above_its_share_gets_back_a_lost_pod(options):
     objects = gang("j", "a", 6, 6)
@@ -74,6 +75,7 @@ def test_a_gang_gets_back_a_pod_that_was_slow_to_terminate(retry):
     assert by_job(engine.bindings) == {"j": 8}
 
 
+@pytest.mark.quick(only=["{'retry': 'on-release', 'plugins': []}"])
 @pytest.mark.parametrize("options", [*WAYS, {"plugins": ["EasyBackfill"]}, {"accelerators": False}], ids=str)
 def test_a_gang_need_not_wait_for_the_end_of_the_pods_that_it_replaces(options):
     """On a silent node, they would never end."""
@@ -191,6 +193,7 @@ def test_the_optional_pods_of_a_gang_that_lost_a_node_pass_no_reservation(backfi
     assert by_job(engine.bindings)["rival"] == 8
 
 
+@pytest.mark.quick(only=["EasyBackfill"])
 @pytest.mark.parametrize("backfill", ["EasyBackfill", "ConservativeBackfill", "NoBackfill"])
 def test_backfill_reserves_nothing_for_a_lost_pod_that_a_capability_refuses(backfill):
     """Queue a holds less, so its gang goes first. The last job needs all 3 free GPUs."""
@@ -212,6 +215,7 @@ def test_a_gang_above_its_share_evicts_nobody_for_a_lost_pod():
     assert by_job(engine.bindings)["j"] == 5
 
 
+@pytest.mark.quick(only=["0-on-release"])
 @EACH_RETRY
 @pytest.mark.parametrize("seed", range(12))
 def test_at_rest_no_share_keeps_free_gpus_from_a_gang_that_has_begun(seed, retry):
@@ -276,6 +280,7 @@ def started(engine):
     return sum(name.startswith("u") for name in by_job(engine.bindings))
 
 
+@pytest.mark.quick(only=["pod-on-release"])
 @EACH_RETRY
 @pytest.mark.parametrize("kind", ["pod", "gang"])
 def test_equal_urgent_jobs_evict_only_for_their_queues_share(kind, retry):
@@ -287,6 +292,7 @@ def test_equal_urgent_jobs_evict_only_for_their_queues_share(kind, retry):
     assert started(engine) == 2
 
 
+@pytest.mark.quick(only=["pod-on-release"])
 @EACH_RETRY
 @pytest.mark.parametrize("kind", ["pod", "gang"])
 def test_a_nominee_starts_although_its_share_has_shrunk(kind, retry):
@@ -312,6 +318,7 @@ def test_a_nominee_that_a_capability_refuses_gives_up_its_node(capability, start
     assert (nominated(engine), started(engine), len(engine.bindings)) == ([], starts, 4)
 
 
+@pytest.mark.quick(only=["fifo-NoBackfill"])
 @pytest.mark.parametrize("backfill", ["EasyBackfill", "NoBackfill"])
 @pytest.mark.parametrize("policy", ["drf", "fifo"])
 def test_backfill_keeps_no_nominee_behind_a_job_that_waits_for_the_nominees_node(policy, backfill):

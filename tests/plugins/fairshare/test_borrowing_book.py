@@ -146,6 +146,7 @@ def test_a_subclass_takes_the_argument():
     assert held(BESIDE_AN_UNUSED_SHARE, plugins=[Renamed], plugin_args="Renamed.borrow=true") == {"a": 8}
 
 
+@pytest.mark.quick(only=["None"])
 @pytest.mark.parametrize("passed", [None, {}, {"borrow": 0.5, "other": 1}])
 def test_a_subclass_may_pass_on_any_arguments_and_is_not_told_to_borrow(passed):
     class Own(Renamed):

@@ -30,6 +30,7 @@ def test_a_queue_stops_at_its_capability_and_another_gets_the_rest(policy, deman
     assert held(CLUSTER, demand, gang("b", "b", 16, 1), policy=policy, **options) == {"a": 4, "b": 12}
 
 
+@pytest.mark.quick(only=["drf"])
 @EACH_PRESET
 def test_in_a_table_a_job_waits_for_its_capability_and_a_larger_one_never_starts(policy):
     jobs = [job("large", "a", 5), job("first", "a", 3), job("second", "a", 2), job("fills", "a", 1)]
@@ -37,6 +38,7 @@ def test_in_a_table_a_job_waits_for_its_capability_and_a_larger_one_never_starts
     assert found == {"large": None, "first": 0, "second": 100, "fills": 0}
 
 
+@pytest.mark.quick(only=["drf-on-release"])
 @pytest.mark.parametrize("retry", RETRIES)
 @EACH_PRESET
 def test_a_capability_that_is_set_raised_or_removed_takes_effect(policy, retry):
@@ -47,6 +49,7 @@ def test_a_capability_that_is_set_raised_or_removed_takes_effect(policy, retry):
     assert held(*steps, [queue("a")], policy=policy, retry=retry) == {"old": 2, "a": 14}
 
 
+@pytest.mark.quick(only=["drf"])
 @EACH_PRESET
 def test_a_capability_of_0_bars_gpus_but_not_cpus(policy):
     queues = [make_queue("a").capability(gpu=0).obj(), make_queue("b").capability(cpu=0).obj()]
@@ -54,6 +57,7 @@ def test_a_capability_of_0_bars_gpus_but_not_cpus(policy):
     assert held([node("n", 8), *queues, *jobs], policy=policy) == {"b": 2}
 
 
+@pytest.mark.quick(only=["drf"])
 @EACH_PRESET
 def test_an_urgent_job_at_the_capability_evicts_its_own_queues_pods_and_stays_within_it(policy):
     running = [*gang("own", "a", 4, 1), *gang("other", "b", 12, 1)]
@@ -62,6 +66,7 @@ def test_an_urgent_job_at_the_capability_evicts_its_own_queues_pods_and_stays_wi
     assert (by_job(engine.bindings), victims(reports)) == ({"own": 2, "urgent": 2, "other": 12}, {"own": 2})
 
 
+@pytest.mark.quick(only=["drf-fork"])
 @pytest.mark.parametrize("copy", ["fork", "checkpoint"])
 @EACH_PRESET
 def test_a_copy_keeps_the_capability(policy, copy, tmp_path):
@@ -73,6 +78,7 @@ def test_a_copy_keeps_the_capability(policy, copy, tmp_path):
     assert by_job(engine.bindings) == {"old": 3, "a": 1}
 
 
+@pytest.mark.quick(only=["HDRF-on-release"])
 @pytest.mark.parametrize("retry", RETRIES)
 @pytest.mark.parametrize("sort", [QueueDRF, HDRF])
 def test_a_subclass_keeps_its_own_limit_beside_preemption(sort, retry):
@@ -94,6 +100,7 @@ TEAMS = [queue("a", parent="lab"), queue("b", parent="lab"), queue("c")]
 DEPARTMENT = [queue("lab", capability=4), *TEAMS]
 
 
+@pytest.mark.quick(only=["drf-on-release"])
 @pytest.mark.parametrize("retry", RETRIES)
 @WITHOUT_SHARES
 def test_the_queues_of_a_department_share_its_capability_until_it_is_raised(policy, retry):
@@ -103,6 +110,7 @@ def test_the_queues_of_a_department_share_its_capability_until_it_is_raised(poli
     assert held(*steps, [queue("lab", capability=8)], policy=policy, retry=retry) == {"a": 4, "b": 4, "c": 6}
 
 
+@pytest.mark.quick(only=["drf"])
 @WITHOUT_SHARES
 def test_in_a_table_a_job_starts_when_a_sibling_queue_frees_the_departments_capability(policy):
     jobs = [job("first", "a", 3), job("waits", "b", 2, submit=1), job("outside", "c", 8, submit=2)]
@@ -115,6 +123,7 @@ def test_in_a_table_an_urgent_job_at_the_departments_capability_evicts_within_it
     assert found == {"own": 0, "sibling": 0, "urgent": 10}
 
 
+@pytest.mark.quick(only=["drf-on-release"])
 @pytest.mark.parametrize("retry", RETRIES)
 @WITHOUT_SHARES
 def test_a_sibling_queue_does_not_take_the_capability_that_a_nominee_has_freed(policy, retry):
@@ -137,6 +146,7 @@ def test_under_hdrf_a_department_deserves_at_most_the_capabilities_in_it():
     assert not engine.warnings
 
 
+@pytest.mark.quick(only=["drf"])
 @WITHOUT_SHARES
 def test_why_names_the_department_and_its_remedy_starts_the_job(policy):
     engine, _ = play([node("n", 16), *DEPARTMENT, *gang("old", "a", 3, 3)], gang("j", "b", 2, 2), policy=policy)
@@ -156,6 +166,7 @@ def test_a_warning_says_that_a_departments_capability_is_no_limit_without_the_pr
     assert any("spec.capability is no limit" in each for each in engine.warnings)
 
 
+@pytest.mark.quick(only=["drf"])
 @WITHOUT_SHARES
 def test_no_warning_calls_a_parent_unheeded_whose_capability_binds(policy):
     engine, _ = play([node("n", 16), *DEPARTMENT, *gang("j", "a", 6, 1)], policy=policy)
@@ -163,6 +174,7 @@ def test_no_warning_calls_a_parent_unheeded_whose_capability_binds(policy):
     assert not engine.warnings
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["drf", "fairshare"])
 def test_a_warning_names_the_weight_of_a_limited_department_and_its_advice_keeps_the_limit(policy):
     """By its weight, the lab would get 12 of 16 GPUs, and its capability leaves it 10."""

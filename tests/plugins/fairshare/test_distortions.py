@@ -350,6 +350,7 @@ def test_the_hierarchy_is_divided_again_when_a_request_changes():
     assert engine.shares().queues[0].deserved[GPU] == 6
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("weight", ["0", "0.5", "x", "nan", "inf"])
 def test_a_weight_that_is_no_number_from_1_on_counts_as_1(weight):
     east = evolve(

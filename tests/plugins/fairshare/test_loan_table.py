@@ -36,7 +36,7 @@ def random_rows(draw):
     ]
 
 
-@pytest.mark.quick(seeds=range(len(WAYS)))
+@pytest.mark.quick(only=["1"])
 @pytest.mark.parametrize("seed", range(8 * len(WAYS)))
 def test_asking_every_borrower_starts_the_same_jobs(seed, monkeypatch):
     rows = random_rows(random.Random(seed))

@@ -16,12 +16,14 @@ def held(*steps, **options):
     return by_job(play(*steps, policy="proportion", **options)[0].bindings)
 
 
+@pytest.mark.quick(only=["[]"])
 @WITH_ANY_BACKFILL
 def test_two_gangs_above_their_shares_run_one_after_the_other(plugins):
     jobs = [job("first", "a", 6), job("second", "b", 6)]
     assert starts(jobs, "1x8gpu", policy="proportion", plugins=plugins) == {"first": 0, "second": 100}
 
 
+@pytest.mark.quick(only=["[]"])
 @WITH_ANY_BACKFILL
 def test_a_job_within_its_share_goes_before_one_that_needs_a_loan(plugins):
     jobs = [job("large", "a", 8), job("small", "b", 2)]
@@ -46,6 +48,7 @@ def test_a_loan_covers_one_job():
     assert starts(jobs, "1x12gpu", policy="proportion") == {"huge": None, "within": 0, "borrows": 0, "waits": 100}
 
 
+@pytest.mark.quick(only=["[]"])
 @WITH_ANY_BACKFILL
 def test_no_queue_gets_a_loan_while_another_lacks_room_for_its_share(plugins):
     """The borrower would fit at once, and would then keep the gang of queue b waiting until 1020."""
@@ -101,6 +104,7 @@ def test_reclaim_takes_a_loan_back():
     assert held(*steps, plugins=["Reclaim"]) == {"within": 5, "owed": 6}
 
 
+@pytest.mark.quick(only=["[]"])
 @WITH_ANY_BACKFILL
 def test_an_elastic_gang_passes_its_share_by_one_pod(plugins):
     """Its queue deserves 8 GPUs, and five of its pods would fit."""
@@ -124,6 +128,7 @@ def test_a_queue_that_lacks_room_for_its_cpus_denies_a_loan_only_of_the_gpus_tha
     assert held(running, gang("owed", "b", 4, 4, cpu=1, gpu=1), borrows) == {"cpus": 6}  # b deserves 8 / 3 GPUs
 
 
+@pytest.mark.quick(only=["0-10-on-release"])
 @pytest.mark.parametrize("retry", RETRIES)
 @pytest.mark.parametrize(("owed_cpus", "lent"), [(0, 10), (6, 10), (7, 0)])
 def test_a_queue_that_lacks_room_for_its_gpus_keeps_only_its_own_cpus_from_a_loan(owed_cpus, lent, retry):

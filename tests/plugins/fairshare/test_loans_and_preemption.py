@@ -73,6 +73,7 @@ def test_a_job_that_is_tried_before_its_queues_nominee_gets_its_loan(plugins, pr
     assert by_job(engine.bindings)["j"] == bound + has_nominated_extra
 
 
+@pytest.mark.quick(only=["on-release"])
 @pytest.mark.parametrize("retry", RETRIES)
 def test_an_arrival_retries_no_job_that_a_loan_covers_but_no_node_takes(retry):
     """Queue a is below its share, and a loan covers one more pod. No node has more than 3 GPUs free."""

@@ -133,6 +133,7 @@ def line_of(engine):
     return [(state.key.name, bool(state.reason)) for state in engine.queue_state().active]
 
 
+@pytest.mark.quick(only=["Capacity in a hierarchy"])
 @pytest.mark.parametrize("sort", SORTS)
 def test_after_any_edit_the_first_pod_in_line_is_tried_and_the_shares_are_those_of_a_new_engine(sort):
     cluster = Cluster(SORTS[sort], Random(sort))
@@ -191,6 +192,7 @@ class Recount:
         )
 
 
+@pytest.mark.quick(only=["Capacity in a hierarchy"])
 @pytest.mark.parametrize("sort", ["Capacity", "Capacity in a hierarchy"])
 def test_after_any_edit_capacity_holds_back_only_the_pods_beyond_a_limit(sort):
     cluster = Cluster(SORTS[sort], Random(1))

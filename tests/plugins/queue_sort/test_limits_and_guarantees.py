@@ -30,6 +30,7 @@ def test_a_gang_whose_needed_pod_exceeds_the_limit_is_not_tried(retry):
     assert reports == []
 
 
+@pytest.mark.quick(only=["Proportion-backoff"])
 @pytest.mark.parametrize("retry", RETRIES)
 @pytest.mark.parametrize("sort", ["Proportion", "Capacity"])
 def test_disabling_the_plugin_at_pre_filter_drops_its_limit(sort, retry):

@@ -13,11 +13,13 @@ OWN_JOBS = [job("running", "a", 8), job("older", "a", 8, submit=10), job("urgent
 URGENT_FIRST = {"running": 0, "urgent": 100, "older": 200}
 
 
+@pytest.mark.quick(only=["drf"])
 @EACH_PRESET
 def test_an_urgent_job_passes_its_own_queues_jobs_and_evicts_none(policy):
     assert starts(OWN_JOBS, "1x8gpu", policy=policy) == URGENT_FIRST
 
 
+@pytest.mark.quick(only=["drf-on-release"])
 @pytest.mark.parametrize("retry", RETRIES)
 @EACH_PRESET
 def test_priority_comes_before_a_jobs_share(policy, retry):
@@ -26,6 +28,7 @@ def test_priority_comes_before_a_jobs_share(policy, retry):
     assert by_job(engine.bindings) == {"urgent": 6, "ordinary": 2}
 
 
+@pytest.mark.quick(only=["drf"])
 @EACH_PRESET
 def test_a_poorer_queue_goes_before_an_urgent_job(policy):
     running = [job("service", "a", 2, duration=1000), job("other", "c", 6)]
@@ -34,6 +37,7 @@ def test_a_poorer_queue_goes_before_an_urgent_job(policy):
     assert (found["poor"], found["urgent"]) == (100, 200)
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["drf", "hdrf", "proportion"])
 def test_tied_queues_take_turns_whatever_priority_one_of_them_states(policy):
     """Each job needs the whole node, so all shares are 0 whenever one can start."""
@@ -43,6 +47,7 @@ def test_tied_queues_take_turns_whatever_priority_one_of_them_states(policy):
     assert sorted(found, key=found.get) == ["loud0", "quiet0", "loud1", "quiet1", "loud2", "quiet2"]
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["drf", "hdrf", "proportion"])
 def test_with_one_priority_the_older_job_breaks_a_tie_between_queues(policy):
     jobs = [job("a0", "a", 8, priority=5), job("a1", "a", 8, priority=5), job("b0", "b", 8, submit=1, priority=5)]
@@ -69,6 +74,7 @@ def test_an_added_sort_of_queues_keeps_the_order_by_priority():
     assert starts(OWN_JOBS, "1x8gpu", policy="fifo", plugins=["QueueDRF"]) == URGENT_FIRST
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize(
     "sorts",
     [["QueueDRF", "DRF"], ["HDRF"], ["DecayedUsage", "QueueDRF", "DRF"], ["DRF", "Proportion"]],

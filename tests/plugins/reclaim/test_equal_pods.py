@@ -46,6 +46,7 @@ MAKERS = {
 }
 
 
+@pytest.mark.quick(only=["a builder for each child"])
 @pytest.mark.parametrize("maker", MAKERS)
 def test_the_victims_are_those_for_one_shared_spec(maker):
     cluster, *trees = racks.draw(SEED)

@@ -77,6 +77,7 @@ def test_the_calls_grow_with_the_size(shape):
     assert calls(*shape(256)) / calls(*shape(64)) < 4.8
 
 
+@pytest.mark.quick(only=["gang"])
 @pytest.mark.parametrize("borrower", [gangs("old", "a", 1, 32), tree("old", "a", 8, 4)], ids=["gang", "tree"])
 def test_why_weighs_a_job_that_may_not_go_once_in_each_search(borrower, monkeypatch):
     engine = full_cluster(32, borrower)

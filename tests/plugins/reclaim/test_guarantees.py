@@ -26,6 +26,7 @@ def test_a_job_within_its_guarantee_breaks_one_queues_only_gang(policy, retry):
     assert by_job(engine.bindings)["new"] == 4
 
 
+@pytest.mark.quick(only=["proportion"])
 @EACH_POLICY
 def test_a_guarantee_of_gpus_also_serves_a_job_that_requests_cpus(policy):
     assert list(lost([OWED], gang("new", "c", 4, 4, gpu=1, cpu=1), policy=policy).values()) == [8]
@@ -48,6 +49,7 @@ def test_a_job_outside_its_guarantee_breaks_none(policy, own_queue):
     assert not lost([own_queue], gang("new", "c", 4, 4, gpu=1, cpu=1), policy=policy)
 
 
+@pytest.mark.quick(only=["proportion"])
 @EACH_POLICY
 def test_an_optional_pod_breaks_none(policy):
     full = [node("n", 17), OWED, *gang("elastic", "c", 4, 1)]

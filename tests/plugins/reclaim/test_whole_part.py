@@ -17,7 +17,7 @@ def after_one_grace_period(borrowers, *jobs, **options):
     return by_job(engine.bindings)
 
 
-@pytest.mark.quick(only=["gang-proportion", "tree-drf"])
+@pytest.mark.quick(only=["gang-proportion"])
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("job", [gang("new", "b", 32, 1), replicas("new", "b", 16)], ids=["gang", "tree"])
 def test_an_elastic_job_has_its_share_after_one_grace_period(job, policy):

@@ -148,6 +148,7 @@ def saved_gates(cluster):
     return {member["pod"].name: member["gating_plugin"] for tree in trees for member in tree["members"]}
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", seeds(40, 1500))
 def test_the_cache_changes_no_result(seed):
     story = Story(seed)

@@ -59,7 +59,7 @@ def test_a_scheduling_case_places_what_it_should(case: Case) -> None:
     assert placed_so is None or placed_so(outcome.bindings)
 
 
-@pytest.mark.quick(every=6)
+@pytest.mark.quick(only=["SchedulingBasic"])
 @pytest.mark.parametrize(
     "case", [find([family])[0] for family in dict.fromkeys(c.family for c in SCHEDULING)], ids=attrgetter("family")
 )

@@ -26,7 +26,7 @@ def by_command(drive, start):
     measure(SimpleNamespace(name="busy", trial=lambda: DrivenTrial(start.fork(), drive, None)), rounds=2)
 
 
-@pytest.mark.quick(without=["fifo", "sjf", "kueue-by", "proportion-by_fixture"])
+@pytest.mark.quick(only=["volcano-by_fixture", "proportion-by_command"])
 @pytest.mark.parametrize("policy, run", [*((policy, by_fixture) for policy in POLICIES), ("proportion", by_command)])
 def test_a_later_round_makes_the_calls_of_the_first(policy, run):
     rounds = []
@@ -43,12 +43,16 @@ def test_a_later_round_makes_the_calls_of_the_first(policy, run):
     assert rounds[1] == pytest.approx(rounds[0], rel=0.001), rounds
 
 
+@pytest.mark.quick(
+    only=["ManyServices", "Churn", "DefaultTopologySpreading", "CPGTopologyAware", "UnlikeTreesInRacks", "Reclaim"]
+)
 @pytest.mark.parametrize("family", FAMILIES)
 def test_the_fixture_runs_the_cycles_of_the_command(family, monkeypatch):
     case = FAMILIES[family].scaled(32 / FAMILIES[family].sizes.nodes)
     assert_equal_cycles(case.sized(case.sizes.with_pods(48)), monkeypatch)
 
 
+@pytest.mark.quick(only=["PreemptionBasic/8Nodes_10Pods"])
 @pytest.mark.parametrize(
     "name", ["MixedShapes/5Nodes_200Pods", "UnlikeGangsInRacks/64Nodes_40x4", "PreemptionBasic/8Nodes_10Pods"]
 )

@@ -33,6 +33,7 @@ def test_an_unknown_attribute_of_the_outcome_lists_the_others():
     assert "groups_per_second" in "".join(caught.value.__notes__)
 
 
+@pytest.mark.quick(only=["0.01"])
 @pytest.mark.parametrize("precision", [None, 0.01])
 def test_the_summary_says_that_a_precision_has_no_effect(request, monkeypatch, benchmark, precision):
     monkeypatch.setattr(pytest_plugin, "_HAS_IGNORED_PRECISION", pytest.StashKey())  # keeps it out of our own summary

@@ -50,6 +50,7 @@ def test_a_round_lists_no_victim_from_before_its_start(gangsched_benchmark):
     assert [by.name for by in start.evicted.values()] == ["urgent"]
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "volcano", "kueue"])
 def test_a_function_drives_each_fork(gangsched_benchmark, benchmark, policy):
     result = gangsched_benchmark(an_hour, start=busy(policy=policy), rounds=2)
@@ -78,7 +79,7 @@ def test_an_hour_without_an_attempt_has_a_time_but_no_rates(gangsched_benchmark,
     assert benchmark.extra_info == {"pods": 0, "complete": True}
 
 
-@pytest.mark.quick(every=4)
+@pytest.mark.quick(only=["kueue"])
 @pytest.mark.filterwarnings("ignore:The engine tried no pod")
 @pytest.mark.parametrize("policy", POLICIES)
 def test_an_arrival_that_must_wait_has_a_time(gangsched_benchmark, benchmark, policy):
@@ -130,6 +131,7 @@ def test_pytest_rewrites_the_users_modules_and_not_the_engine(tmp_path):
     assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "volcano", "kueue"])
 def test_a_gang_counts_once_for_each_submission_and_not_for_a_retry(gangsched_benchmark, policy):
     start = Engine(policy=policy)

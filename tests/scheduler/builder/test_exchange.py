@@ -80,6 +80,7 @@ TWO_TEAMS = [
 ]
 
 
+@pytest.mark.quick(only=["two teams in stages"])
 @pytest.mark.parametrize("rows", [TWO_TEAMS, preset("Three teams")], ids=["two teams in stages", "preset"])
 def test_an_export_from_the_fairness_view_gives_its_shares_under_each_policy_that_it_names(rows, tmp_path):
     exported, shown = ask("export", rows, view="fairness"), ask("fairness", rows)

@@ -29,6 +29,7 @@ def copy_of(model, **fields):
     return inherited | ask("copy", row=model) | {"id": "new", **fields}
 
 
+@pytest.mark.quick(only=["ReplicaSet-pod alone"])
 @pytest.mark.parametrize("has_owner", [False, True], ids=["pod alone", "with its owner"])
 @pytest.mark.parametrize("kind", ["ReplicaSet", "StatefulSet", "Job"])
 def test_copies_of_an_owned_pod_wait_for_capacity_and_a_node_starts_them(kind, has_owner):

@@ -133,6 +133,7 @@ def test_the_failed_cycle_of_a_lone_gang_that_runs_is_explained():
 FULL = [row("node", "n", cpu=2), row("pods", "p", count=2, cpu=2)]
 
 
+@pytest.mark.quick(only=["rows1-podgroup/default/pg3-pg3-pod-0-verbs1"])
 @pytest.mark.parametrize(
     "rows, name, pod, verbs",
     [

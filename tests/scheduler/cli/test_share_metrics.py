@@ -41,6 +41,7 @@ def world(tmp_path: Path) -> str:
     return str(path)
 
 
+@pytest.mark.quick(only=['volcano_queue_request_milli_cpu{queue_name="a"} 1000.0'])
 @pytest.mark.parametrize(
     "line",
     [

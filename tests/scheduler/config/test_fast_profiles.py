@@ -69,6 +69,7 @@ def test_each_scoring_strategy_keeps_its_columns(kind):
     assert causes(engine_of(profile)) == []
 
 
+@pytest.mark.quick(only=["preFilter-NodeResourcesFit"])
 @pytest.mark.parametrize(("point", "name"), OPTIONAL)
 def test_a_disabled_plugin_keeps_the_columns_or_is_named_with_a_cure(point, name):
     engine = engine_of(without(name, point))

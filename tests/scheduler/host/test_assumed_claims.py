@@ -71,6 +71,7 @@ def test_a_remedy_adds_nodes_that_provide_the_volume_too():
     assert [each.count for each in remedies if each.kind == "add-nodes"] == [1]
 
 
+@pytest.mark.quick(only=["<lambda>0"])
 @pytest.mark.parametrize("copy", COPIES)
 def test_a_copy_goes_on_assuming(copy, tmp_path):
     engine = copy(loaded(*SHAPE), tmp_path)

@@ -169,6 +169,7 @@ def used(engine):
     return sorted(each.node_name for each in engine.cluster.pods.values() if each.node_name)
 
 
+@pytest.mark.quick(only=["<lambda>0"])
 @pytest.mark.parametrize("copy", COPIES)
 def test_a_gang_below_its_minimum_restarts_after_60_s(copy, tmp_path):
     engine = copy(drained(clique_set(clique("w", 2), level="rack"), 2), tmp_path)
@@ -299,6 +300,7 @@ def test_fit_needs_only_a_shape(tmp_path):
     assert gangsched_json("whatif", "--nodes", "5x8gpu", "--fit", saved(tmp_path, service("s")))["fit"]["copies"] == 2
 
 
+@pytest.mark.quick(only=["2-counts1"])
 @pytest.mark.parametrize(("have", "counts"), [(1, [1, 5]), (2, [4]), (4, [2])])
 def test_one_remedy_starts_all_gangs(have, counts):
     engine = loaded(*nodes(have), scaled_set(3))

@@ -62,6 +62,7 @@ def test_a_gang_cures_a_stop_at_the_share(route):
     assert cured.job_state("pytorchjob/first") == cured.job_state("job/other") == "complete"
 
 
+@pytest.mark.quick(only=["engine"])
 @ROUTES
 def test_a_share_is_named_on_a_full_cluster_too(route):
     service = [make_pod(f"web-{at}").requests(gpu=8).in_queue("b").obj() for at in range(2)]
@@ -73,6 +74,7 @@ def test_a_share_is_named_on_a_full_cluster_too(route):
     }
 
 
+@pytest.mark.quick(only=["drf-engine"])
 @ROUTES
 @pytest.mark.parametrize("policy", ["drf", "hdrf", "proportion"])
 def test_gangs_cure_a_deadlock(route, policy):
@@ -84,6 +86,7 @@ def test_gangs_cure_a_deadlock(route, policy):
     assert cured.job_state("pytorchjob/first") == cured.job_state("pytorchjob/second") == "complete"
 
 
+@pytest.mark.quick(only=["drf-engine"])
 @ROUTES
 @pytest.mark.parametrize("policy", ["drf", "proportion"])
 def test_only_a_change_of_the_queue_cures_a_stop_at_the_capability(route, policy):

@@ -53,6 +53,7 @@ def history(seed, accelerators):
     return states
 
 
+@pytest.mark.quick(only=["0"])
 @pytest.mark.parametrize("seed", range(12))
 def test_a_random_program_creates_the_same_pods_with_fewer_checks(seed, checked):
     plain = history(seed, accelerators=False)

@@ -79,6 +79,7 @@ def kind(workload):
     return workload["kind"]
 
 
+@pytest.mark.quick(only=["JobSet"])
 @pytest.mark.parametrize("workload", WORKLOADS, ids=kind)
 def test_an_annotation_that_the_operator_ignores_counts_with_a_warning(workload):
     served, (warning,) = run(named(workload))
@@ -86,6 +87,7 @@ def test_an_annotation_that_the_operator_ignores_counts_with_a_warning(workload)
     assert run(following(warning, workload)) == run(following(warning, named(workload))) == ({"a"}, [])
 
 
+@pytest.mark.quick(only=["PyTorchJob"])
 @pytest.mark.parametrize("workload", [*WORKLOADS[:6], *READ_THEIR_METADATA], ids=kind)
 def test_an_operator_does_not_read_the_pod_template(workload):
     served, (warning,) = run(in_templates(workload))
@@ -93,6 +95,7 @@ def test_an_operator_does_not_read_the_pod_template(workload):
     assert run(following(warning, workload)) == ({"a"}, [])
 
 
+@pytest.mark.quick(only=["MPIJob1"])
 @pytest.mark.parametrize("workload", [*WORKLOADS, *READ_THEIR_METADATA], ids=kind)
 def test_a_wrong_key_leads_straight_to_the_operators_place(workload):
     mistaken = with_value(workload, ["metadata", "labels", QUEUE_NAME])

@@ -66,12 +66,14 @@ def queues(*objects, **options):
     return {each.annotations.get(QUEUE_NAME, "default") for each in (*roots, *alone)}
 
 
+@pytest.mark.quick(only=["RayService-always"])
 @pytest.mark.parametrize("gangs", ["always", "never"])
 @pytest.mark.parametrize("kind", ALL)
 def test_a_workload_names_its_queue_in_its_metadata(kind, gangs):
     assert queues(runtime("node"), named(ALL[kind]), operator_gangs=gangs) == {"a"}
 
 
+@pytest.mark.quick(only=["no sign of a gang"])
 @pytest.mark.parametrize("kind", WITH_TEMPLATES)
 def test_a_workload_names_its_queue_in_its_templates(kind):
     assert queues(in_templates(WITH_TEMPLATES[kind]), operator_gangs="always") == {"a"}

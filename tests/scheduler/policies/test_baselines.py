@@ -95,6 +95,7 @@ def test_conservative_keeps_the_order_behind_a_job_that_overruns():
     assert starts(jobs, policy="conservative") == [0, 100, 110, 110, None]
 
 
+@pytest.mark.quick(only=["srtf-few"])
 @SEEDS
 @pytest.mark.parametrize("policy", ["conservative", "srtf"])
 def test_every_job_ends_despite_wrong_limits_zero_durations_and_optional_pods(policy, seeds):

@@ -169,6 +169,7 @@ def test_conservative_hands_on_the_reservation_of_a_job_that_is_deleted_or_refus
     assert running(engine) == ["medium"]
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["fifo", "drf"])
 def test_a_release_does_not_ask_about_each_waiting_size(policy):
     engine, asked = Engine(policy=policy), []

@@ -62,6 +62,7 @@ class DailyLimit:
 # --- a job that has waited for room -----------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["kube-"])
 @pytest.mark.parametrize("scope", ["", "tree"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "drf", "conservative"])
 def test_a_spent_budget_holds_the_jobs_that_waited_for_room(policy, scope):
@@ -124,6 +125,7 @@ def test_a_filter_enforces_an_exact_cap(policy):
     assert len(engine.bindings) == 1
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["fifo", "easy", "strict-fifo", "conservative"])
 def test_a_job_that_the_gate_now_refuses_delays_none_behind_it(policy):
     class Rules(Clocked):
@@ -177,6 +179,7 @@ def test_the_held_jobs_start_in_the_order_of_the_queue():
     assert starts(replayed(rows, opening_at(HOUR), policy="sjf")) == {"short": HOUR, "medium": 3700, "long": 4700}
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["kube", "fifo"])
 def test_one_far_expiry_is_awaited_without_a_warning(policy):
     replay = replayed([row("fits"), row("too-large", gpus=16, pods=1)], opening_at(40 * DAY), policy=policy)
@@ -201,6 +204,7 @@ def test_a_gate_that_names_each_midnight_lets_the_run_end_with_a_warning(policy,
     assert len(asked) < 1000  # the periodic retries of those days would be over 8,000
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo"])
 def test_a_run_with_an_end_waits_longer(policy):
     class OpensLate(Clocked, DailyLimit):

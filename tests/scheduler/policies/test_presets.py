@@ -30,7 +30,7 @@ def starts(jobs, nodes=1, **options):
     return [job["placed"] for job in sorted(played.jobs, key=lambda job: job["name"], reverse=True)]
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["quick-fifo"])
 @pytest.mark.parametrize("policy", BATCH)
 @pytest.mark.parametrize(
     "seeds",
@@ -62,6 +62,7 @@ def test_a_large_job_with_a_long_and_a_short_one_behind_it(policy, expected):
     assert starts(table((0, 100, 4), (1, 10, 8), (2, 200, 4), (3, 50, 4)), policy=policy) == expected
 
 
+@pytest.mark.quick(only=["{'retry': 'on-release'}"])
 @pytest.mark.parametrize(
     "options",
     [{"retry": "on-release"}, {"config": {**HEAD, "retry": "on-release"}}, *({"policy": name} for name in FAIR)],
@@ -77,6 +78,7 @@ def test_kube_is_the_default_and_lets_timers_decide():
     assert starts(jobs, policy="kube") == starts(jobs) != sorted(starts(jobs))
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", FAIR)
 def test_the_queue_that_holds_less_goes_first(policy):
     jobs = table((0, 100, 4, "a"), (0, 10, 4, "a"), (1, 10, 4, "a"), (2, 10, 4, "b"))
@@ -84,6 +86,7 @@ def test_the_queue_that_holds_less_goes_first(policy):
     assert starts(jobs, policy=policy) == [0, 0, 20, 10]
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["drf", "hdrf"])
 def test_equal_shares_go_by_arrival_and_weights_count(policy):
     assert starts(table((0, 10, 8, "a"), (1, 10, 8, "b"), (2, 10, 8, "a")), policy=policy) == [0, 10, 20]
@@ -91,6 +94,7 @@ def test_equal_shares_go_by_arrival_and_weights_count(policy):
     assert starts(jobs, policy=policy, queues=[Queue("b", weight=3)]) == [0, 10, 10, 10, 0, 0, 0, 10]
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", BATCH)
 def test_priority_neither_orders_nor_preempts(policy):
     assert starts(table((0, 10, 8, 0), (1, 10, 8, 0), (2, 10, 8, 9), fourth="priority"), policy=policy) == [0, 10, 20]

@@ -61,6 +61,7 @@ def test_a_tree_that_is_short_only_at_full_size_is_evicted_once():
     assert (times["other"], times["a-0"]) == ([30], [0, 230])
 
 
+@pytest.mark.quick(only=["strict-fifo"])
 @pytest.mark.parametrize("policy", ["strict-fifo", "easy", "conservative"])
 def test_no_later_job_delays_a_tree_of_unlike_pods(policy):
     first = tree("t", 1, gang("a", 4, 2, 2), gang("b", 4, 2, 2), gang("never", 1, model="next"), seconds=10)
@@ -75,6 +76,7 @@ def test_strict_fifo_skips_a_tree_that_can_never_fit(replicas):
     assert starts("strict-fifo", arrivals | {20: job("small", 1, 10)})["small"] == [20]
 
 
+@pytest.mark.quick(only=["easy"])
 @backfill
 def test_the_reservation_is_for_the_way_that_fits_soonest(policy):
     cluster = [node("x", model="x"), node("y", model="y"), job("on-x", 8, 900, "x"), job("on-y", 4, 100, "y")]
@@ -82,6 +84,7 @@ def test_the_reservation_is_for_the_way_that_fits_soonest(policy):
     assert starts(policy, {0: cluster, 10: first, 20: job("later", 4, 500)}, forks=True)["large-0"] == [100]
 
 
+@pytest.mark.quick(only=["300-20-easy"])
 @backfill
 @pytest.mark.parametrize(("seconds", "start"), [(300, 20), (900, 1010)])
 def test_a_tree_is_backfilled_by_its_time_at_the_size_that_fits(policy, seconds, start):

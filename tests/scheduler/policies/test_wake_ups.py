@@ -134,6 +134,7 @@ OVERRUN = [
 backfill = pytest.mark.parametrize("policy", ["easy", "conservative"])
 
 
+@pytest.mark.quick(only=["easy"])
 @backfill
 def test_neither_a_look_nor_a_cut_starts_a_job_in_a_replay(policy):
     def small(**options):

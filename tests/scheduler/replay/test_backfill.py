@@ -8,6 +8,7 @@ from gangsched import replay_trace
 from tests.scheduler.replay.noted import columns, noted, row
 
 
+@pytest.mark.quick(only=["98-0-job-level"])
 @pytest.mark.parametrize("full_engine", [False, True], ids=["job-level", "engine"])
 @pytest.mark.parametrize(("limit", "wait"), [(98, 0), (99, 108)])
 def test_a_job_passes_if_its_limit_ends_no_later_than_the_reservation(limit, wait, full_engine):

@@ -137,6 +137,7 @@ def test_without_any_local_queue_a_job_goes_to_the_cluster_queue_of_that_name(fo
     assert "each job is assumed to reach the ClusterQueue of its queue's name" in warnings(run)
 
 
+@pytest.mark.quick(only=["1-workloads"])
 @pytest.mark.parametrize("form", ["workloads", "dump", "recording"])
 @pytest.mark.parametrize("order", [1, -1])
 def test_neither_fallback_applies_beside_a_file_with_local_queues(form, order):

@@ -119,6 +119,7 @@ SHAPES = {
 }
 
 
+@pytest.mark.quick(only=["400-a leaf with its pods goes"])
 @pytest.mark.parametrize("changes", SHAPES.values(), ids=SHAPES)
 @pytest.mark.parametrize("until", [400, 3600])
 def test_a_tree_that_changes_its_shape_while_it_sleeps_has_made_its_retries_before(

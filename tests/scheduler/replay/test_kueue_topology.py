@@ -36,6 +36,7 @@ def test_a_job_without_a_rack_holds_no_quota():
     assert starts(replay(rows, topology="rack", policy="kueue"))["small"] > 1
 
 
+@pytest.mark.quick(only=["tree"])
 @pytest.mark.parametrize("gangs", ["tree", "flat", "none"])
 def test_the_column_makes_a_level_required(gangs):
     rows = [row("first", 8, topology="none"), row("rack", 16, submit=1, topology="rack")]
@@ -43,6 +44,7 @@ def test_the_column_makes_a_level_required(gangs):
     assert (nodes_of(result, "first"), nodes_of(result, "rack")) == ([1], [3, 4])
 
 
+@pytest.mark.quick(only=["tree"])
 @pytest.mark.parametrize("gangs", ["tree", "flat", "none"])
 def test_a_learner_shares_the_rack_of_its_actors(gangs):
     roles = [row("rl", 2, 1, role="learner", pods=1), row("rl", 12, 1, role="actor", pods=3)]

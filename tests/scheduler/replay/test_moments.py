@@ -77,6 +77,7 @@ def test_a_change_acts_as_the_same_event_would(policy, time):
     assert time == 60 or changed.whole_jobs == written.whole_jobs  # at 60 s, the change follows a failed cycle
 
 
+@pytest.mark.quick(only=["10m=node.yaml"])
 @pytest.mark.parametrize(
     "at",
     [
@@ -93,7 +94,7 @@ def test_every_form_changes_a_table_at_its_time(at):
     assert queued(replay_trace("jobs.csv", options=options, load=2)) == [0, 570]
 
 
-@pytest.mark.quick(only=["fifo", "volcano", "kueue"])
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_an_added_job_waits_in_the_tables_scheduler(policy):
     seen = set()
@@ -273,7 +274,7 @@ def test_a_sweeps_cache_notices_a_changed_file(change, tmp_path):
 # --- engine_at ------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.quick(only=["fifo", "volcano"])
+@pytest.mark.quick(only=["volcano"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_the_engine_says_why_a_job_of_the_results_waits(policy):
     waiting = replay_trace("jobs.csv", "1x8gpu", policy=policy).whole_jobs[1]
@@ -335,7 +336,7 @@ def test_a_copy_keeps_the_grace_period():
 # --- until ----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.quick(only=["kube", "volcano"])
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_until_holds_while_a_service_runs(policy):
     events = [(0, node("n1"), pod("chat")), (600, pod("search"))]

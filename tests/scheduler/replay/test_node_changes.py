@@ -63,6 +63,7 @@ BACKFILL = [job(0, gpus=4), job(60), job(120, 2400, 4), job(30 * HOUR, 60, 1)]
 SLOW = node("old", "V100", unschedulable=True)
 
 
+@pytest.mark.quick(only=["conservative"])
 @pytest.mark.parametrize("policy", ["easy", "conservative"])
 def test_backfill_estimates_by_the_nodes_that_there_are(policy):
     def start(at):
@@ -114,6 +115,7 @@ def queue(name, **spec):
     return {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue", "metadata": {"name": name}, "spec": spec}
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["drf", "volcano", "kueue"])
 def test_a_queue_without_a_job_is_named(policy):
     at = {60: [queue("lab"), queue("speech", parent="lab"), queue("speach")]}

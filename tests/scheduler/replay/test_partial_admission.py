@@ -27,6 +27,7 @@ def test_a_job_is_not_admitted_below_its_minimum():
     assert "it needs 24 GPUs" in job["why"]
 
 
+@pytest.mark.quick(only=["1-tree"])
 @pytest.mark.parametrize("gangs", ["tree", "flat", "none"])
 @pytest.mark.parametrize("leaders", [1, 2])
 def test_only_the_elastic_role_with_the_most_gpus_shrinks(gangs, leaders):

@@ -158,6 +158,7 @@ def test_a_queue_counts_one_wait_for_a_job_until_the_last_of_its_first_pods_star
     assert (waits["count"], waits["max"]) == (2, 20)
 
 
+@pytest.mark.quick(only=["None-5"])
 @pytest.mark.parametrize(("minimum", "wait"), [(None, 5), (1, 5), (2, 9), (3, None)])
 def test_a_groups_recorded_wait_ends_when_its_minimum_of_pods_was_bound(tmp_path, minimum, wait):
     pods = [*ran(12, pod("g-0", in_group="g"), wait=7), *ran(14, pod("g-1", in_group="g"), wait=1)]

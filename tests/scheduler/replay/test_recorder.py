@@ -562,6 +562,7 @@ def test_measured_shares_wake_no_waiting_pod():
     assert bindings(measures=True) == bindings(measures=False)
 
 
+@pytest.mark.quick(only=["kueue"])
 @pytest.mark.parametrize("policy", ["kueue", "volcano", "drf"])
 def test_a_recorder_changes_no_answer_of_its_engine(policy):
     def answers(*, records):

@@ -134,6 +134,7 @@ def test_operator_gangs(tmp_path, gangs, placed):
     assert json.loads(result.stdout)["pods"]["placed"] == placed
 
 
+@pytest.mark.quick(only=["fifo-0"])
 @pytest.mark.parametrize(("policy", "enforced"), [("fifo", 0), ("drf", 1), ("proportion", 1), ("volcano", 1)])
 def test_a_capability_is_enforced_or_draws_a_warning(capsys, policy, enforced):
     queue = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue", "metadata": {"name": "a"}}

@@ -16,6 +16,7 @@ def bindings(**options):
     return replay_trace(PAIRS, RACKS, quiet=True, **options).bindings
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "volcano", "kueue"])
 def test_jobs_do_not_land_in_one_rack_by_the_names_of_the_nodes(policy):
     assert lost(policy=policy, slowdown="rack=1.5") > 0

@@ -101,6 +101,7 @@ def volcano_job(name, created, replicas, listed):
     return [job(name, created, **spec) | {"apiVersion": "batch.volcano.sh/v1alpha1"}, *pods]
 
 
+@pytest.mark.quick(only=["3-volcano"])
 @pytest.mark.parametrize("policy", ["kube", "volcano", "kueue"])
 @pytest.mark.parametrize("replicas", [2, 3])
 def test_a_finished_volcano_job_is_a_gang_without_its_pod_group(tmp_path, policy, replicas):
@@ -246,6 +247,7 @@ def unfinished(manifest, **status):
     return manifest | {"status": status}
 
 
+@pytest.mark.quick(only=["kueue"])
 @pytest.mark.parametrize("policy", ["kube", "volcano", "kueue"])
 def test_a_volcano_job_that_waits_for_admission_gets_its_pods(tmp_path, policy):
     (waiting,) = volcano_job("b", 5, 2, 0)

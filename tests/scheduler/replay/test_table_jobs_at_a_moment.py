@@ -21,6 +21,7 @@ def test_why_takes_the_name_in_the_table():
         engine.why("twin", namespace="other")
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["drf", "volcano", "kueue"])
 def test_an_added_job_may_name_a_new_queue(policy, tmp_path):
     rows, added = [row("a", queue="vision")], make_pod("p").requests(gpu=8).annotation(QUEUE_NAME, "speech").obj()

@@ -25,7 +25,7 @@ def busy_jobs():
     ]
 
 
-@pytest.mark.quick(every=2)
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "volcano", "kueue"])
 def test_any_tied_node_can_win(policy):
     winners = {node for seed in range(12) for node in replay(seed, policy=policy).bindings.values()}
@@ -45,6 +45,7 @@ def test_a_seed_gives_the_same_bindings_without_accelerators(policy, monkeypatch
     assert replay(3, busy_jobs(), **options).bindings == fast.bindings
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "volcano"])
 def test_any_tied_rack_can_win(policy):
     gang = [{**JOBS[0], "gpus": 16, "topology": "rack"}]

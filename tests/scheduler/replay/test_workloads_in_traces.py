@@ -285,6 +285,7 @@ def added_twice(workload, again, policy):
     return replay_trace(events, "1x8gpu", policy=policy, quiet=True)
 
 
+@pytest.mark.quick(only=["Job-kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "volcano"])
 @pytest.mark.parametrize("kind", ["Job", "PyTorchJob"])
 def test_a_job_that_its_duration_has_ended_may_be_added_again(kind, policy):

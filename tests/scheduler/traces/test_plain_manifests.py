@@ -45,6 +45,7 @@ def waits(replay):
     return {each["id"].split("/")[-1][0]: each["queued"] for each in replay.whole_jobs}
 
 
+@pytest.mark.quick(only=["below an exported object", "from Helm", "a JSON array"])
 @pytest.mark.parametrize("form", FORMS)
 def test_every_form_arrives_at_time_0(tmp_path, form):
     assert waits(replayed(tmp_path, FORMS[form])) == {"b": 0, "a": 100}

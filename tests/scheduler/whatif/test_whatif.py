@@ -50,6 +50,7 @@ def state_of(engine):
     return engine.now, dict(engine.bindings), dict(cluster.pods), list(cluster.nodes), engine.warnings
 
 
+@pytest.mark.quick(only=["keywords6-flags6"])
 @pytest.mark.parametrize(
     ("keywords", "flags"),
     [

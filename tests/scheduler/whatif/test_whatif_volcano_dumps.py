@@ -77,6 +77,7 @@ def groups_of_api(engine):
     return [pod.group_name for pod in engine.cluster.pods.values() if pod.name.startswith("api-")]
 
 
+@pytest.mark.quick(only=["Deployment"])
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_workload_that_has_its_minimum_evicts_nobody_to_grow(kind):
     answer = loaded(*full_cluster(kind), config=PREEMPTS).whatif(add=workload(kind, "api", 2), fail_on="evicted")
@@ -110,6 +111,7 @@ def test_pods_of_another_queue_or_class_do_not_join_the_group(edit):
     assert groups_of_api(engine).count(group) <= 1
 
 
+@pytest.mark.quick(only=["Deployment"])
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_table_names_the_workload_and_the_document_its_group(kind):
     dump = dump_of(workload(kind, "api", 1), on="")

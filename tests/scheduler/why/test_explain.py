@@ -472,7 +472,7 @@ def recorded() -> Iterator[Any]:
                 yield pytest.param(case, id=case["name"])
 
 
-@pytest.mark.quick(every=9)
+@pytest.mark.quick(only=["PodTopologySpread/soft-nil-selector"])
 @pytest.mark.parametrize("case", list(recorded()))
 def test_verdicts_and_scores_are_those_of_the_real_scheduler(case: Mapping[str, Any]) -> None:
     bench = Bench(case)

@@ -76,7 +76,7 @@ def test_nobody_is_told_to_wait_for_a_service(fields, ends):
     assert ("wait-for-jobs" in remedies_of_train(node("n"), pod("old", nodeName="n", **fields), pod("train"))) == ends
 
 
-@pytest.mark.quick(only=["kube", "strict-fifo"])
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "strict-fifo", "easy"])
 def test_the_place_in_the_queue_counts_the_jobs_that_were_tried(policy):
     engine = loaded(node("n"), running_in_queue(), *(job(name, 1) for name in "abc"), policy=policy)

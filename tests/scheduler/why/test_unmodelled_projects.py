@@ -39,6 +39,7 @@ def hami_node(key="hami.io/node-nvidia-register"):
     return with_meta(node("n", gpus=20), annotations={key: '[{"id": "GPU-0", "count": 10}]'}, **CREATED)
 
 
+@pytest.mark.quick(only=["sweep jobs.csv --nodes nodes.json --policy fifo --seeds 1 --no-cache -j 1"])
 @pytest.mark.parametrize(
     "command",
     [

@@ -68,7 +68,7 @@ def calls(case):
     return next(count)
 
 
-@pytest.mark.quick(only=["evicted", "anti_affinity_preempts", "tree_preempts", "spare_pods", "grows"])
+@pytest.mark.quick(only=["anti_affinity_preempts", "spare_pods"])
 @pytest.mark.parametrize(
     "build",
     [

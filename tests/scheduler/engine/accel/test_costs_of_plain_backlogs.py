@@ -62,6 +62,7 @@ def test_a_session_passes_over_the_equal_pods_of_a_job(monkeypatch, trait, mode)
     assert 0 < len(tried) < WAITING // 4
 
 
+@pytest.mark.quick(only=["a shared claim-NonIndexed"])
 @pytest.mark.parametrize("mode", ["NonIndexed", "Indexed"])
 @pytest.mark.parametrize("trait", TRAITS)
 def test_equal_pods_share_one_failed_attempt_under_kube(trait, mode):

@@ -110,6 +110,7 @@ def test_a_change_reaches_a_gang_whose_retries_are_skipped(name):
     assert messages(fast) == messages(plain)
 
 
+@pytest.mark.quick(only=["the claim goes--kube"])
 @pytest.mark.parametrize("policy", ["kube", "drf"])
 @pytest.mark.parametrize("topology", ["", "rack"])
 @pytest.mark.parametrize("name", CHANGES)

@@ -404,7 +404,7 @@ def play(rows, plugins, settings, nodes=5, **options):
     return (summary["decisions_hash"], summary["cycles"]), len(reports)
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["ScoresByStatus-0", "PreFiltersByTime-0"])
 @pytest.mark.parametrize("seed", seeds(1, 12))
 @pytest.mark.parametrize(
     "plugins",

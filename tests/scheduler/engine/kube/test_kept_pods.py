@@ -63,6 +63,7 @@ def held(engine):
     return {name: [pod.name for pod in view.pods] for name, view in engine.cluster.nodes.items()}
 
 
+@pytest.mark.quick(only=["conservative"])
 @pytest.mark.parametrize("policy", OWN_POLICIES)
 def test_a_gang_outlasts_five_failures(policy):
     engine, refuses = paused(policy, times=5)
@@ -145,6 +146,7 @@ def without_its_node(policy="drf"):
     return engine
 
 
+@pytest.mark.quick(only=["easy"])
 @pytest.mark.parametrize("policy", ["drf", "hdrf", "easy"])
 def test_a_gang_that_its_failure_left_bound_in_part_gets_the_next_node(policy, tmp_path):
     original = without_its_node(policy)
@@ -167,6 +169,7 @@ def test_it_goes_first_only_until_it_is_whole():
     assert engine.bindings == {"default/g-0": "a", "default/rival": "c"}
 
 
+@pytest.mark.quick(only=["easy-1"])
 @pytest.mark.parametrize("bound_pods", [0, 1])
 @pytest.mark.parametrize("policy", ["strict-fifo", "easy"])
 def test_bindings_that_time_out_by_turns_do_not_starve_the_first_job(policy, bound_pods):

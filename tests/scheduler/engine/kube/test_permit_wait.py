@@ -506,6 +506,7 @@ def job(name, submit, duration, pods):
     return {"name": name, "submit": submit, "duration": duration, "pods": pods, "gpus": 8 * pods}
 
 
+@pytest.mark.quick(only=["options1"])
 @pytest.mark.parametrize(
     "options",
     [{}, {"retry": "backoff"}, {"policy": "fifo"}, {"policy": "easy"}, {"policy": "drf"}, {"policy": "kueue"}],

@@ -53,6 +53,7 @@ def test_a_pod_at_permit_follows_its_new_scheduler_name(kind, new, bound):
     assert bound_after_run(engine) == bound
 
 
+@pytest.mark.quick(only=["pods-kube"])
 @pytest.mark.parametrize("policy", ["kube", "drf"])
 @pytest.mark.parametrize("kind", ["pods", "gang"])
 def test_a_pod_at_permit_is_submitted_again(policy, kind):

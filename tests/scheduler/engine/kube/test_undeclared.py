@@ -155,6 +155,7 @@ def test_an_instance_that_reads_a_switch_of_the_program_is_asked_again():
     assert_starts_on_the_hour(engine)
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["fifo", "drf", "strict-fifo", "easy", "conservative"])
 def test_each_kind_of_preset_asks_again(policy):
     assert_starts_on_the_hour(engine_with([Filter], gang("night"), policy=policy))

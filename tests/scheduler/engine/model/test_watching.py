@@ -99,6 +99,7 @@ spec: {containers: [{name: c, image: i, resources: {requests: {cpu: 8}}}]}
 """
 
 
+@pytest.mark.quick(only=["volcano"])
 @pytest.mark.parametrize("policy", ["kube", "drf", "volcano"])
 def test_print_shows_what_the_commands_show(tmp_path, monkeypatch, policy):
     monkeypatch.setenv("COLUMNS", "120")

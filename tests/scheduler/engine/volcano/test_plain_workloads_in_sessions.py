@@ -49,6 +49,7 @@ def owned(name, owner, **fields):
     return evolve(make_pod(name).scheduler("volcano").requests(gpu=1).obj(), owner=owner, **fields)
 
 
+@pytest.mark.quick(only=["Deployment"])
 @pytest.mark.parametrize("kind", ["Deployment", "ReplicaSet", "StatefulSet", "Job"])
 def test_two_workloads_share_the_cluster_without_a_group(kind):
     engine = then(ran(workload(kind, "old")), workload(kind, "new"))

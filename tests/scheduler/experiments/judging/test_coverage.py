@@ -126,6 +126,7 @@ DAYS = [
 HUGE = job("huge", 5, 10, gpus=16)
 
 
+@pytest.mark.quick(only=["346840"])
 @pytest.mark.parametrize("until", [None, 4 * DAY + 1240])
 def test_an_oversized_job_changes_neither_the_verdict_nor_the_times(until):
     last = job("last", 4 * DAY + 1100, 5000, gpus=0)

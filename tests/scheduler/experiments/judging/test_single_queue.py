@@ -6,6 +6,7 @@ from gangsched import compare
 from gangsched_framework.testing import make_queue
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["drf", "kueue"])
 def test_one_built_queue_needs_no_list(policy):
     queue = make_queue("red").obj()

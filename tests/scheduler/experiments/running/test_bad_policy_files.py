@@ -28,6 +28,7 @@ def files(tmp_path, monkeypatch):
     (tmp_path / "empty.py").write_text("")
 
 
+@pytest.mark.quick(only=["kube+empty.py:Mine"])
 @pytest.mark.parametrize(("policy", "words"), BAD.items(), ids=BAD)
 def test_the_error_is_the_only_line(policy, words):
     result = gangsched("compare", "jobs.csv", "--nodes", "1x8gpu", "-j1", "--policy", "fifo", "--policy", policy)

@@ -55,6 +55,7 @@ def test_only_a_policy_with_a_pool_can_clear_the_sweeps_nodes():
     assert waits(runs[:1]) == waits(compare("jobs.csv", "2x8gpu", policies=policies[0], **QUIET).table)
 
 
+@pytest.mark.quick(only=["recording"])
 @pytest.mark.parametrize("form", FORMS)
 def test_all_policies_get_a_seeds_estimated_durations(tmp_path, form):
     runs = [(0, 600), (600, 4200), (4200, 24_000)]

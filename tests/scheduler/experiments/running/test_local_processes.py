@@ -65,6 +65,7 @@ def test_a_sweep_that_is_interrupted_ends_its_processes_and_starts_no_more(event
     assert events == ["start a", "start b", "join a", "kill b", "join b"]
 
 
+@pytest.mark.quick(only=["1-None-2-None"])
 @pytest.mark.parametrize(
     "cpus, processes, runs, at_once",
     [

@@ -48,6 +48,7 @@ def test_new_weights_are_not_judged_by_a_policy_without_fair_sharing(policy, ful
 HEAVY_PATH = {"annotations": {"volcano.sh/hierarchy": "root/b", "volcano.sh/hierarchy-weights": "1/3"}}
 
 
+@pytest.mark.quick(only=["changed1-spec.priority-proportion"])
 @pytest.mark.parametrize(
     ("changed", "field", "advised"),
     [

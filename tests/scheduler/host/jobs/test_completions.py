@@ -54,6 +54,7 @@ def replay(folder, events, gpus, **options):
     return replay_trace(folder / "t.jsonl", [node("a", gpus), node("b", 1)], quiet=True, **options)
 
 
+@pytest.mark.quick(only=["volcano-0", "job set as a gang-0"])
 @pytest.mark.parametrize("seed", seeds(3, 40))
 @pytest.mark.parametrize("shape", SHAPES)
 def test_samples_give_the_pods_of_a_whole_expansion(shape, seed, tmp_path, monkeypatch):

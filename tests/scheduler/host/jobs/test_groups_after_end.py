@@ -30,6 +30,7 @@ def running(engine, prefix):
     return sum(name.startswith(prefix) and bool(node_name) for name, node_name in places(engine).items())
 
 
+@pytest.mark.quick(only=["PyTorchJob-3"])
 @pytest.mark.parametrize(("kind", "next_pods"), [("PyTorchJob", 3), ("TFJob", 3), ("MPIJob", 0)])
 def test_an_ended_jobs_pods_keep_their_nodes_but_leave_their_queue(kind, next_pods, tmp_path):
     """mpi-operator keeps the group, so its workers stay in the queue."""

@@ -249,6 +249,7 @@ def test_why_calls_a_job_idle_by_the_same_rule(spec, is_idle):
 # --- cost -------------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["one Job-never"])
 @pytest.mark.parametrize("gangs", ["never", "always"])
 @pytest.mark.parametrize("shape", ["one Job", "many Jobs"])
 def test_the_cost_grows_in_proportion_to_the_pods(shape, gangs):

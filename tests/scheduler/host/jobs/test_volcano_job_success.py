@@ -46,6 +46,7 @@ def test_the_job_completes_and_makes_room_for_the_next(first, text, tmp_path):
     assert text in " ".join(str(engine.why("vcjob/j")).split())
 
 
+@pytest.mark.quick(only=["job2"])
 @pytest.mark.parametrize(
     "job",
     [

@@ -265,6 +265,7 @@ def test_a_job_that_grows_is_a_new_workload_and_needs_its_class():
     assert bound(engine, priority_class(5)) == {"a": 2}
 
 
+@pytest.mark.quick(only=["fork-Deployment"])
 @pytest.mark.parametrize("kind", ["Deployment", "LeaderWorkerSet"])
 def test_a_service_with_an_admitted_pod_keeps_its_queue_also_for_later_pods(kind, copied):
     engine, moved = cluster(queue("x", 1), queue("y", 8), service(kind)), service(kind, "y", replicas=3)

@@ -184,6 +184,7 @@ def test_with_given_queues_only_the_default_one_may_go_without_a_manifest():
     }
 
 
+@pytest.mark.quick(only=["2-3-3"])
 @pytest.mark.parametrize(("minimum", "quota", "admitted"), [(2, 3, 3), (2, 1, 0), (1, 1, 1), (None, 3, 0)])
 def test_a_gang_without_kueues_label_may_be_admitted_with_its_minimum(minimum, quota, admitted):
     group = make_pod_group("g").min_count(minimum) if minimum else make_pod_group("g")

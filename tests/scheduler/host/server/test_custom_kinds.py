@@ -177,6 +177,7 @@ def saved_and_loaded(engine, folder):
     return Engine.load(folder / "checkpoint", plugins=[Bans])
 
 
+@pytest.mark.quick(only=["<lambda>0"])
 @pytest.mark.parametrize(
     "copied",
     [
@@ -217,6 +218,7 @@ def test_a_trace_adds_and_deletes_them(tmp_path):
     assert not [note for note in notes if "Ban/" in note]
 
 
+@pytest.mark.quick(only=["kueue"])
 @pytest.mark.parametrize("policy", ["kube", "fifo", "kueue"])
 def test_a_table_takes_them_from_queues(policy, tmp_path):
     (tmp_path / "bans.yaml").write_text(yaml.safe_dump(ban("node-1")))

@@ -117,7 +117,7 @@ def eager_sweeps(monkeypatch):
     monkeypatch.setattr("gangsched.host.server.leftovers.FEW_ENTRIES", 0)
 
 
-@pytest.mark.quick(without=["idle", "permit", "drf"])
+@pytest.mark.quick(only=["kueue"])
 @pytest.mark.usefixtures("eager_sweeps")
 @pytest.mark.parametrize("name", first(6, ENGINES))
 def test_nothing_grows_while_objects_come_and_go(name):

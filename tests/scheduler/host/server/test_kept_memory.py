@@ -49,6 +49,7 @@ def apart(app, **term):
     return {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
 
 
+@pytest.mark.quick(only=["options0"])
 @pytest.mark.parametrize("options", [{}, {"idle": True}, {"policy": "drf"}, {"config": conf("enqueue, allocate")}])
 def test_a_deleted_job_keeps_nothing_for_each_node_of_a_changing_fleet(options):
     scheduler = "volcano" if "config" in options else "default-scheduler"

@@ -70,6 +70,7 @@ MOVING_ON = {
 }
 
 
+@pytest.mark.quick(only=["Job with podFailurePolicy"])
 @pytest.mark.parametrize("workload", WAITING.values(), ids=WAITING)
 def test_a_controller_that_waits_replaces_the_pod_only_when_the_node_is_deleted(workload):
     engine = at(after_silence(*workload), 3600)

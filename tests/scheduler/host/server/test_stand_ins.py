@@ -41,6 +41,7 @@ def following():
     return engine
 
 
+@pytest.mark.quick(only=["Deployment", "StatefulSet"])
 @pytest.mark.parametrize("kind", WORKLOADS)
 def test_a_workload_and_its_pods_may_come_in_any_order(kind):
     workload, pods = WORKLOADS[kind]

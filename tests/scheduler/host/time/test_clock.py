@@ -187,6 +187,7 @@ def test_a_job_is_slowed_by_each_label_in_which_its_nodes_differ(nodes, slowdown
     assert ends(engine) == {"p": end, "q": end}
 
 
+@pytest.mark.quick(only=["100-30-30"])
 @pytest.mark.parametrize(
     ("own", "time", "end"), [(100, 30, 30), (0, 30, 30), (20, 30, 30), (100, 5, 10), (9, None, None)]
 )

@@ -243,6 +243,7 @@ def test_a_program_that_chose_durations_gets_no_advice_on_estimates():
         engine.finish("a")
 
 
+@pytest.mark.quick(only=["0-kube"])
 @pytest.mark.parametrize("policy", ["kube", "easy", "srtf", "drf"])
 @pytest.mark.parametrize("seed", range(2))
 def test_every_way_to_move_the_clock_starts_the_jobs_alike(policy, seed):

@@ -147,6 +147,7 @@ class Evicting(Opening):
         return PodGroupPostFilterResult({info.pod.key: "a" for info in root.members()}, (held,)), Status(Code.SUCCESS)
 
 
+@pytest.mark.quick(only=["Feasible-backoff-False"])
 @pytest.mark.parametrize("in_rack", [False, True])
 @pytest.mark.parametrize("retry", ["backoff", "on-release"])
 @pytest.mark.parametrize("plugin", [StatelessFilter, SigningFilter, Feasible, Evicting])
@@ -237,6 +238,7 @@ def with_profile(engine, **changes):
     return evolve(engine.config, profiles=(evolve(engine.config.profiles[0], **changes),))
 
 
+@pytest.mark.quick(only=["<lambda>0", "<lambda>1", "<lambda>3"])
 @pytest.mark.parametrize(
     "call",
     [

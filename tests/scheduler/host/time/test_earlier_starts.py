@@ -40,6 +40,7 @@ def start_of_new(engine):
     return engine.now / SECOND
 
 
+@pytest.mark.quick(only=["gang"])
 @pytest.mark.parametrize("shape", ["gang", "group last", "pod"])
 def test_why_an_engine_and_a_trace_agree(shape):
     asked, timed = Engine(policy="fifo"), Engine(policy="fifo", finish_by_duration=True)

@@ -46,6 +46,7 @@ def with_pods(engine, names):
     return engine
 
 
+@pytest.mark.quick(only=["<lambda>0"])
 @pytest.mark.parametrize(
     "make",
     [

@@ -67,6 +67,9 @@ def reason(monkeypatch):
     return of_replay
 
 
+@pytest.mark.quick(
+    only=["last4-the label queue", "last8-the runtimeClassName of a PodSpec", "last22-a group that is no gang"]
+)
 @pytest.mark.parametrize(
     ("last", "expected"),
     [
@@ -189,6 +192,7 @@ def test_a_trace_needs_fifty_jobs():
     assert paths == ["engine", "job-level"]
 
 
+@pytest.mark.quick(only=["Container-image"])
 @pytest.mark.parametrize(
     ("kind", "field"),
     [

@@ -22,6 +22,7 @@ def causes(wait):
     return {each["cause"]: each["seconds"] for each in wait["causes"]}
 
 
+@pytest.mark.quick(only=["job2-a"])
 @pytest.mark.parametrize(("job", "name"), [(GANG, "g"), (GANG, "g-0"), ([add(0, pod("a", duration="100s"))], "a")])
 def test_the_waits_after_two_preemptions_add_up(tmp_path, job, name):
     wait, text = asked(tmp_path, [*job, *URGENT], name)

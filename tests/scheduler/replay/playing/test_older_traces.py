@@ -235,6 +235,7 @@ def test_what_no_release_took_is_an_error(tmp_path, events, problem):
 CLASS = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "p"}, "value": 1}
 
 
+@pytest.mark.quick(only=["events0-3"])
 @pytest.mark.parametrize(
     ("events", "count"),
     [

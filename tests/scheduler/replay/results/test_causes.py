@@ -73,7 +73,7 @@ def test_no_job_waits():
     assert "No job was queued." in repr(run)
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_a_full_cluster_is_capacity_under_every_policy(policy):
     found = causes([WIDE | dict(submit=0), WIDE | dict(name="next", duration=9000)], "1x8gpu", policy=policy)
@@ -120,7 +120,7 @@ def test_gpus_of_another_model_are_neither_capacity_nor_wanted(full_engine):
     assert causes(jobs, nodes, "idle_gpu_seconds", **options) == {"capacity": 200}
 
 
-@pytest.mark.quick(only=["fifo", "volcano"])
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["fifo", "kube", "volcano"])
 def test_a_job_that_fits_only_across_racks(policy):
     jobs = [dict(submit=0, duration=time, gpus=8) for time in (1000, 100, 1000, 100)]
@@ -306,7 +306,7 @@ def test_random_traces_against_brute_force(policy, racks, traces):
         )
 
 
-@pytest.mark.quick(only=["kube", "kueue"])
+@pytest.mark.quick(only=["kueue"])
 @pytest.mark.parametrize("policy", POLICIES)
 def test_the_causes_add_up_to_the_time_in_line(policy):
     jobs = [job | {"priority": at % 3} for at, job in enumerate(random_jobs(7))]

@@ -45,6 +45,7 @@ def test_the_excess_grows_with_the_other_queues_wait(policy, wait, full_engine):
     assert by_queue == {"speech": 0, "vision": 4 * wait}
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kube", "sjf", "proportion", "hdrf", "volcano", "kueue"])
 def test_every_policy_has_the_excess_of_its_shares(policy):
     run = replay_trace(one_day(), "1x8gpu", policy=policy, queues=[], quiet=True)
@@ -112,6 +113,7 @@ def test_a_folder_without_the_excess_says_so_and_meets_no_goal(tmp_path):
     assert "does not record the excess" in str(result.not_judged)
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["drf", "fifo", "volcano"])
 def test_the_engine_gives_each_queues_dominant_share(policy):
     engine = Engine(policy=policy)

@@ -63,7 +63,7 @@ def tree(queue, gpus):
     return root, group("g", 1, "t"), worker("a", gpus, duration="50s")
 
 
-@pytest.mark.quick(every=3)
+@pytest.mark.quick(only=["root first-order0"])
 @pytest.mark.parametrize("order", [*permutations([("CompositePodGroup", "t"), ("PodGroup", "g"), ("Pod", "a")])])
 @pytest.mark.parametrize("step", [1, -1], ids=["root first", "pod first"])
 def test_a_cancelled_tree_keeps_its_queue(order, step):

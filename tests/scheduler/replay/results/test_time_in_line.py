@@ -50,6 +50,7 @@ def test_an_elastic_job_that_keeps_its_minimum_is_not_in_line(tmp_path):
     assert queued(tmp_path, [elastic, HIGH | dict(pods=1, minimum=1)], "2x8gpu", retry="on-release") == [0, 0]
 
 
+@pytest.mark.quick(only=["fifo"])
 @pytest.mark.parametrize("policy", ["fifo", "volcano", "kueue"])
 def test_the_time_after_a_failure_counts(tmp_path, policy):
     outage = [dict(node="node-1", down=100, up=400)]
@@ -150,6 +151,7 @@ def test_a_job_that_kueue_preempts_is_in_line_while_it_is_suspended(tmp_path):
     assert queued(tmp_path, tmp_path / "t.jsonl", None, policy="kueue") == [50, 0]
 
 
+@pytest.mark.quick(only=["0-1000-fifo"])
 @pytest.mark.parametrize("policy", ["fifo", "kube", "volcano", "kueue"])
 @pytest.mark.parametrize(("down", "in_line"), [(0, 1000), (100, 900)])
 def test_until_cuts_a_replay_whose_work_only_waits_for_a_repair(tmp_path, policy, down, in_line):

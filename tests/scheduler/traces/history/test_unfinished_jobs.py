@@ -241,6 +241,7 @@ def rows(run, *keys):
     return sorted((job["queue"], job["created"], *(job[key] for key in keys)) for job in run.jobs)
 
 
+@pytest.mark.quick(only=["dump-volcano"])
 @pytest.mark.parametrize("policy", ["kube", "volcano", "kueue"])
 @pytest.mark.parametrize("form", FORMS)
 def test_each_form_gives_the_same_jobs_under_every_policy(tmp_path, form, policy):

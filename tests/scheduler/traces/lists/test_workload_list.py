@@ -131,6 +131,7 @@ def test_what_a_table_cannot_say_is_named(saved):
     )
 
 
+@pytest.mark.quick(only=["kube"])
 @pytest.mark.parametrize("policy", ["kueue", "kube", "volcano"])
 def test_pod_sets_are_roles_that_start_together(saved, policy):
     sets = [pod_set(1, 0, "head"), pod_set(2, 8, "gpu-workers"), pod_set(0, 8, "spare")]

@@ -120,6 +120,7 @@ def ignored_in(run):
     return re.findall(r"\((\S+) is ignored\)", " ".join(run.summary.get("warnings", ())))
 
 
+@pytest.mark.quick(only=["backoffLimit1"])
 @pytest.mark.parametrize(("build", "field", "value"), CASES, ids=[field for _, field, _ in CASES])
 def test_an_invalid_value_gives_the_decisions_of_the_trace_without_it(build, field, value):
     manifest = build(**{field: value})
@@ -134,6 +135,7 @@ def test_each_listed_field_has_a_case():
     assert listed - {field for _, field, _ in CASES} == {"", "kueue.x-k8s.io/queue-name"}
 
 
+@pytest.mark.quick(only=["manualSelector+podFailurePolicy", "ttlSecondsAfterFinished+podFailurePolicy"])
 @pytest.mark.parametrize(
     "fields", list(combinations([*sorted(INVALID_IN_JOB)[1:], "podFailurePolicy"], 2)), ids="+".join
 )

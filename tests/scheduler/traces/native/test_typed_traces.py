@@ -52,6 +52,7 @@ def saved(tmp_path):
     return save
 
 
+@pytest.mark.quick(only=["YAML documents", "YAML documents in flow style", "YAML documents that are JSON"])
 @pytest.mark.parametrize("form", FORMS.values(), ids=FORMS)
 def test_each_form_is_read_and_keeps_the_errors_on_the_header_and_the_order(saved, form):
     assert waits(saved(form([HEADER, *EVENTS]))) == waits(saved(form([HEADER, *EVENTS])), format="native") == WAITS
@@ -170,6 +171,7 @@ def test_the_advised_start_keeps_the_order_and_adds_no_idle_time(seconds, date, 
     assert replay_trace([HEADER | {"start": start}, *events]).whole_jobs[0]["created"] == created
 
 
+@pytest.mark.quick(only=["a"])
 @pytest.mark.parametrize(
     "target",
     [

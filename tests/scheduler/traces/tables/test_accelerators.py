@@ -16,7 +16,7 @@ def nodes(*resources):
     return [node(f"n{at}", "64", **{name: "8"}) for at, name in enumerate(resources)]
 
 
-@pytest.mark.quick(only=["fifo", "kueue", "volcano"])
+@pytest.mark.quick(only=["kueue"])
 @pytest.mark.parametrize("policy", ["fifo", "easy", "drf", "kube", "kueue", "volcano"])
 def test_the_nodes_only_accelerator_gives_the_same_replay_as_nvidias(policy):
     draw = random.Random(1)

@@ -33,6 +33,7 @@ class Witness:
         return job.arrival
 
 
+@pytest.mark.quick(only=["cells0-values0"])
 @pytest.mark.parametrize(
     ("cells", "values"),
     [

@@ -25,6 +25,7 @@ def options_in(warning):
     return [shlex.split(rest)[0].rstrip(",") for rest in re.split("--columns ", warning)[1:]]
 
 
+@pytest.mark.quick(only=["cells16-pods=num_tasks,gpus_per_pod=gpus_per_task-3-6"])
 @pytest.mark.parametrize(
     ("cells", "option", "pods", "gpus"),
     [

@@ -16,6 +16,7 @@ IN_GANG = {
 }
 
 
+@pytest.mark.quick(only=["None-of_other0-pod/driver"])
 @pytest.mark.parametrize(
     ("of_driver", "of_other", "name"),
     [

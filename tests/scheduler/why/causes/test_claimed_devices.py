@@ -26,6 +26,7 @@ def scheduled(*manifests):
     return engine
 
 
+@pytest.mark.quick(only=["<lambda>0-0"])
 @pytest.mark.parametrize("gpus", [0, 8])
 @pytest.mark.parametrize("urgent", [lambda gpus: pod("g", gpus, **CLAIM), lambda gpus: gang(gpus, **CLAIM)])
 def test_preemption_frees_no_device_although_the_job_fits_without_its_holder(urgent, gpus):

@@ -153,6 +153,7 @@ TWO_GANGS = [
 RESTORES = "Reclaim restores the guarantee of queue c, 4 GPUs, even if that breaks a queue's only job."
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", ["proportion", "drf", "hdrf"])
 def test_a_job_that_a_guarantee_will_start_is_told_so(policy):
     engine, _ = play(TWO_GANGS, policy=policy, plugins=["Reclaim"])
@@ -172,6 +173,7 @@ def test_a_job_that_reclaims_beyond_its_guarantee_is_not_told_so():
     assert "guarantee" not in str(answer)
 
 
+@pytest.mark.quick(only=["4-hdrf"])
 @pytest.mark.parametrize("policy", ["proportion", "drf", "hdrf"])
 @pytest.mark.parametrize("size", [4, 5])
 def test_reclaim_is_advised_for_a_guarantee_exactly_if_it_restores_it(policy, size):
@@ -209,6 +211,7 @@ def test_a_guarantee_of_another_resource_explains_nothing():
 # --- priorities -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", [*WITHOUT_SHARES, "proportion"])
 def test_a_job_is_told_of_the_urgent_job_of_its_own_queue_only(policy):
     running = [node("n", 8), queue("a"), queue("b"), *gang("old", "a", 8, 8)]
@@ -245,6 +248,7 @@ def test_a_higher_priority_starts_a_job_that_backfill_keeps_behind_its_queues_ur
 # --- capabilities -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["0-drf-on-release"])
 @pytest.mark.parametrize("retry", ["on-release", "backoff"])
 @pytest.mark.parametrize("policy", WITHOUT_SHARES)
 @pytest.mark.parametrize("held_by_others", [0, 4])
@@ -299,6 +303,7 @@ def test_a_wait_for_a_loan_has_the_cause_queue_only_while_the_job_fits(full):
     assert causes == {"queue": 80, "capacity": 50 + 90}
 
 
+@pytest.mark.quick(only=["drf"])
 @pytest.mark.parametrize("policy", [*WITHOUT_SHARES, "proportion"])
 def test_a_capability_that_is_set_during_a_wait_becomes_its_cause(policy, tmp_path):
     def lasting(name, to, seconds):

@@ -53,6 +53,7 @@ def beside_a_waiting_gang(policy, job_of_a):
     return three_queues(policy, job_of_a, gpus=6, job_of_c=[too_large, *members("c", 8)])
 
 
+@pytest.mark.quick(only=["20-volcano"])
 @pytest.mark.parametrize("policy", ["proportion", "volcano"])
 @pytest.mark.parametrize("size", [8, 20])
 def test_the_queue_is_the_cause_if_the_next_pod_fits(policy, size):

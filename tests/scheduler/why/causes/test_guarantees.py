@@ -29,6 +29,7 @@ TWO_OF_THREE = queued(composite("j", 2), *(each for name in "abc" for each in ga
 GROWING = queued(*gang(4, 4, 4, name="j", minimum=2))
 
 
+@pytest.mark.quick(only=["proportion"])
 @pytest.mark.parametrize(
     ("config", "queues", "manifests"),
     [

@@ -33,6 +33,7 @@ class NoLicence:
         return None, unresolvable("no licence") if pod.name == "a-licensed-0" else None
 
 
+@pytest.mark.quick(only=["never3"])
 @pytest.mark.parametrize(
     "never", [gang("a", 1, model="next"), gang("a", 9), gang("a", 1, topology="rack"), gang("a-licensed", 1)]
 )

@@ -114,6 +114,7 @@ def test_a_job_that_selects_a_full_pool_keeps_the_remedies_for_its_rule():
     assert len(engine.bindings) == 4
 
 
+@pytest.mark.quick(only=["w00-2-2"])
 @pytest.mark.parametrize(("name", "count", "most_trials"), [("w00", 2, 2), ("w30", 62, 4)])
 def test_a_higher_maximum_behind_a_backlog_is_found_in_few_trials(name, count, most_trials, monkeypatch):
     full = [each for at in range(100) for each in (member(f"m{at}"), pod(f"old{at}", nodeName=f"m{at}"))]

@@ -53,6 +53,7 @@ def volcano_gang(minimum, roles, **spec):
 # --- its size ---------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["5-5-4-4"])
 @pytest.mark.parametrize(
     ("minimum", "pods", "room", "lowered"),
     [(5, 5, 4, 4), (5, 5, 2, 2), (5, 5, 1, None), (3, 3, 1, None), (2, 2, 1, 1), (5, 3, 8, 3), (2, 2, 0, None)],
@@ -186,6 +187,7 @@ def sets_class(name):
     return f'set spec.priorityClassName to "{name}"'
 
 
+@pytest.mark.quick(only=["values0-4-6"])
 @pytest.mark.parametrize(
     ("values", "victim", "chosen"),
     [

@@ -57,6 +57,7 @@ def test_only_the_closed_queues_are_opened(parent, opened):
 # --- limits -----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["capability3-mine3-3-3Gi memory-written3"])
 @pytest.mark.parametrize(
     ("capability", "mine", "count", "words", "written"),
     [
@@ -150,6 +151,7 @@ def test_no_guarantee_falls_below_those_of_its_children(of_child, lowered):
 # --- shares -----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.quick(only=["1-6-3"])
 @pytest.mark.parametrize(("weight", "gpus", "raised"), [(1, 6, 3), (2, 6, 3), (1, 7, 7)])
 def test_a_weight_rises_until_the_queue_deserves_the_job(weight, gpus, raised):
     config = conf("allocate, reclaim", "predicates proportion")
@@ -184,6 +186,7 @@ def test_the_deserved_of_the_holder_first_falls_by_as_much():
     ]
 
 
+@pytest.mark.quick(only=["of_parent4-3-lines4"])
 @pytest.mark.parametrize(
     ("of_parent", "guarantee", "lines"),
     [

@@ -28,6 +28,7 @@ def test_only_the_children_that_fit_no_rack_lose_their_constraint(gangs, freed):
     assert remedy("remove-topology", [2, 2, 2, 2], gangs).text == f"remove the topology constraint rack from {freed}"
 
 
+@pytest.mark.quick(only=["racks0-gangs0-r1"])
 @pytest.mark.parametrize(
     ("racks", "gangs", "rack"),
     [

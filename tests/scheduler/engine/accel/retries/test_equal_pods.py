@@ -196,6 +196,7 @@ class Embedder:
         return *self.seen, sorted(self.log.sink.getvalue().splitlines())
 
 
+@pytest.mark.quick(only=["False-0"])
 @pytest.mark.parametrize("seed", seeds(2, 120))
 @pytest.mark.parametrize("choice", [False, None])
 def test_an_embedder_sees_the_same_also_in_forks_and_checkpoints(tmp_path, choice, seed):
