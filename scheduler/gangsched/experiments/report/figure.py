@@ -72,7 +72,7 @@ class Chart(Figure):
     def savefig(self, fname: Any, **options: Any) -> None:
         # `PdfPages` writes its fonts only when it is closed, and its pages must use the type that applies then.
         with rc_context({} if isinstance(fname, PdfPages) else _TRUE_TYPE):
-            super().savefig(fname, **options)
+            super().savefig(fname, **options)  # pyright: ignore[reportArgumentType]  # the stubs lack PdfPages
 
     def _repr_png_(self) -> bytes:
         """A notebook shows a plain ``Figure`` only once pyplot has been used."""
