@@ -104,6 +104,13 @@ def test_a_victim_gets_no_loan_for_the_share_that_it_has_freed(seed):
     assert [text for text in engine.warnings if "eviction loop" in text] == []
 
 
+@pytest.mark.parametrize("seed", [91, 178, 347])
+def test_a_nomination_that_a_tree_cannot_use_causes_no_eviction_loop(seed):
+    engine, jobs = start(seed)
+    play(engine, jobs[:6])
+    assert [text for text in engine.warnings if "eviction loop" in text] == []
+
+
 @pytest.mark.quick(seeds=[2])
 @pytest.mark.parametrize("seed", seeds(16, 400))
 def test_each_reclaimer_starts_at_once_and_leaves_sound_groups(seed):

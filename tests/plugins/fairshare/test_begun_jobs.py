@@ -331,3 +331,19 @@ def test_backfill_keeps_no_nominee_behind_a_job_that_waits_for_the_nominees_node
     plugins = [backfill, "DefaultPreemption"]
     replay = replay_trace(jobs, "3x8gpu", policy=policy, plugins=plugins, grace="30s", quiet=True)
     assert {job["name"]: job["finished"] for job in replay.whole_jobs} == {"long": 5000, "urgent": 8040, "low": 9040}
+
+
+@pytest.mark.parametrize("policy", ["drf", "proportion"])
+def test_the_pods_of_a_failed_child_are_not_nominated_beyond_the_limit(policy):
+    cluster = [node("n", 8), queue("a", capability=4), *gang("low", "a", 4, 4)]
+    engine, _ = play(cluster, policy=policy, plugins=["DefaultPreemption"])
+    engine.apply(
+        composite("urgent", "a", 1, priority=5),
+        composite("urgent-large", "a", 2, priority=5),
+        gang("urgent-large-first", "a", 4, 4, priority=5),
+        gang("urgent-large-last", "a", 1, 1, priority=5),
+        gang("urgent-small", "a", 4, 4, priority=5),
+    )
+    engine.step()
+    nominated = [key for key, pod in engine.cluster.pods.items() if pod.status.nominated_node_name]
+    assert by_job(nominated, depth=2) == {"urgent-small": 4}

@@ -16,6 +16,7 @@ from gangsched.engine.kube.placement_algorithm import GROUP_UNSCHEDULABLE
 from gangsched.engine.model.results import NOMINATION_CLEARED, Failure, GroupResult, PodOutcome
 from gangsched_framework.infos import PodGroupInfo, QueuedPodInfo
 from gangsched_framework.objects import EntityKey
+from gangsched_framework.state.snapshot import Snapshot
 from gangsched_framework.status import Code, RepeatingStatus, Status, error
 from gangsched_framework.values import value
 
@@ -96,6 +97,21 @@ def complete_pods(
         else:
             ends += zip(infos, _refused(leaf.key, infos, result, groups), strict=True)
     return ends
+
+
+def clear_used_nominations(result: GroupResult, snapshot: Snapshot) -> None:
+    """Take the nomination from each refused pod whose room has gone to another pod of its tree.
+
+    A tree ignores its own nominations. Under Reclaim, the refused pod would go on holding that room against everyone,
+    and so take it from another nominated job.
+    """
+    used_nodes = {outcome.node for outcome in result.placed()}
+    for group in result.by_key().values() if used_nodes else ():
+        for outcome in group.pods:
+            name = outcome.info.pod.status.nominated_node_name
+            node = snapshot.node(name) if outcome.fit_error is not None and name in used_nodes else None
+            if node is not None and not any(pod.deleting for pod in node.pods.values()):
+                outcome.clear_nomination = True
 
 
 def _refused(
