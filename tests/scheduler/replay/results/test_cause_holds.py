@@ -212,6 +212,20 @@ def test_a_pod_that_waits_beside_a_nominated_one_is_held_by_the_order(causes):
     assert found == {"capacity": 30 + 60, "order": 20}
 
 
+def test_a_job_that_came_before_a_nomination_is_held_by_the_order_too():
+    """Two victims have 30 s to leave. One ends after 10 s, and its GPUs are kept for the job that evicted it."""
+    jobs = [
+        dict(submit=0, duration=20, gpus=4, priority=0),
+        dict(submit=0, duration=500, gpus=4, priority=0),
+        dict(submit=5, duration=1, gpus=2, priority=0),
+        dict(submit=10, duration=60, gpus=8, priority=9),
+    ]
+    options = dict(policy="fifo", plugins=["Priority", "DefaultPreemption"], grace=30)
+    split = replay_trace(jobs, "1x8gpu", causes=True, quiet=True, **options).summary["causes"]
+    assert split["order"]["job_seconds"] == 20
+    assert split["fragmentation"]["job_seconds"] == 0
+
+
 @pytest.mark.parametrize("full_engine", [False, True])
 def test_pods_that_need_a_node_each_are_fragmented_on_one(full_engine):
     jobs = [dict(submit=0, duration=100, gpus=8, nodes=1), dict(submit=0, duration=1, gpus=2, nodes=2)]
