@@ -15,6 +15,7 @@ EXCEPTIONS = {
     "plugins/": "the scheduler's own plugins name the kinds that upstream's do, and cannot import the registry",
     "framework/gangsched_framework/job_rules.py": "plugins need these rules, and cannot import the registry",
     "scheduler/gangsched/traces/native/first_release.py": "it describes what 0.1.0 read, which never changes",
+    "scheduler/gangsched/checkpoint/version_2/restored.py": "it mends what 2.0.0 stored, which never changes",
     "scheduler/gangsched/conform/": "it reads the records of upstream's tests, whose keys are fixed",
     "scheduler/gangsched/manifests/reading/own_annotations.py": "it lists where an annotation goes, for a warning",
 }
