@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import make_queue, replay_trace
 from gangsched_framework.api import unschedulable
 from tests import claim_manifests as claims
 from tests import kueue_manifests as kueue
@@ -224,6 +224,19 @@ def test_a_job_that_came_before_a_nomination_is_held_by_the_order_too():
     split = replay_trace(jobs, "1x8gpu", causes=True, quiet=True, **options).summary["causes"]
     assert split["order"]["job_seconds"] == 20
     assert split["fragmentation"]["job_seconds"] == 0
+
+
+def test_a_limit_holds_a_job_even_if_the_job_outranks_one_of_its_queue():
+    """Evicting the job of 1 GPU would not bring the last job within the capability."""
+    jobs = [
+        dict(submit=0, duration=100, gpus=3, priority=9, queue="a"),
+        dict(submit=0, duration=100, gpus=1, priority=0, queue="a"),
+        dict(submit=10, duration=1, gpus=2, priority=9, queue="a"),
+    ]
+    limited = make_queue("a").capability(gpu=4).obj()
+    options = dict(policy="proportion", plugins=["Priority", "DefaultPreemption"], queues=[limited])
+    split = replay_trace(jobs, "1x8gpu", causes=True, quiet=True, **options).summary["causes"]
+    assert {cause: share["job_seconds"] for cause, share in split.items() if share["job_seconds"]} == {"queue": 90}
 
 
 @pytest.mark.parametrize("full_engine", [False, True])
