@@ -44,7 +44,7 @@ class Code(Enum):
         return self in _REJECTED
 
 
-# Before Python 3.12 a look-up on an Enum's class takes some ten times as long as a global name.
+# A look-up on an Enum's class takes longer than a global name.
 _SUCCESS, _ERROR, _PENDING = Code.SUCCESS, Code.ERROR, Code.PENDING
 _UNSCHEDULABLE, _UNRESOLVABLE = Code.UNSCHEDULABLE, Code.UNSCHEDULABLE_AND_UNRESOLVABLE
 _REJECTED = (_UNSCHEDULABLE, _UNRESOLVABLE, Code.PENDING)

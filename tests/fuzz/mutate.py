@@ -91,7 +91,7 @@ def as_yaml(document: Any) -> bytes:
     """YAML, with anchors and aliases where a value stands twice; JSON where YAML cannot say it."""
     try:
         return bytes(yaml.dump(document, Dumper=_DUMPER, allow_unicode=True).encode("utf-8", "surrogatepass"))
-    except (yaml.YAMLError, UnicodeError):
+    except yaml.YAMLError, UnicodeError:
         return as_json(document)
 
 

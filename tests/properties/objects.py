@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from random import Random
-from typing import Literal, TypeVar
+from typing import Literal
 
 from attrs import evolve, frozen
 
@@ -23,8 +23,6 @@ from gangsched_framework.quantity import parse_amount
 from gangsched_framework.testing import make_node, make_pod, selector
 from gangsched_framework.testing.builders import PodBuilder
 from gangsched_framework.words import WHEN_UNSATISFIABLE, WhenUnsatisfiable
-
-T = TypeVar("T")
 
 HOSTNAME = "kubernetes.io/hostname"
 GPU = "example.com/gpu"
@@ -87,7 +85,7 @@ def one_in(rng: Random, n: int) -> bool:
     return rng.randrange(n) == 0
 
 
-def some(rng: Random, values: tuple[T, ...]) -> T:
+def some[T](rng: Random, values: tuple[T, ...]) -> T:
     return values[rng.randrange(len(values))]
 
 

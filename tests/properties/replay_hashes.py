@@ -1,4 +1,4 @@
-"""Small replays whose decisions depend on floats. As a script, it prints their hashes for a comparison of Pythons."""
+"""Small replays whose decisions depend on floats. As a script, it prints their hashes for a comparison of systems."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""No decision adds floats with ``sum``, which rounds them differently since Python 3.12."""
+"""No decision adds floats with ``sum``, whose rounding differs from Go's and between Pythons."""
 
 import builtins
 import sys

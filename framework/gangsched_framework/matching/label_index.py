@@ -8,13 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from operator import attrgetter
-from typing import Generic, TypeVar
 
 from gangsched_framework.matching.selectors import LabelMatcher
 from gangsched_framework.objects import Pod
 from gangsched_framework.state.node_table import NodeTable
-
-T = TypeVar("T")
 
 Key = str | Callable[[Pod], Hashable]
 """A label key, or a function that reads something else of a pod. None from the function means no value."""
@@ -36,7 +33,7 @@ def _value(pod: Pod, key: Key) -> Hashable:
     return pod.labels.get(key) if isinstance(key, str) else key(pod)
 
 
-class SelectorIndex(Generic[T]):
+class SelectorIndex[T]:
     """Items that select pods. Each is indexed under one of its requirements: the one with the fewest items so far."""
 
     def __init__(self) -> None:

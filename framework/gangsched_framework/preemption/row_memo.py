@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Hashable
-from typing import Generic, TypeVar
 
 from gangsched_framework.handle import Handle
 from gangsched_framework.state.change_log import Cursor
@@ -15,10 +14,8 @@ MAX_KINDS = 64
 MAX_STALE = 256
 """If more rows than this have changed, the whole cache is dropped."""
 
-V = TypeVar("V")
 
-
-class RowMemo(Generic[V]):
+class RowMemo[V]:
     """Values by kind of question and row.
 
     A value may depend on the node, the pods and nominations on it, and on what the listers of ``handle`` list.

@@ -6,15 +6,11 @@ Only an engine with a user's queue order gets a ``WatchedClock``. The others pay
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from gangsched_framework.custom_objects import CustomKind
 from gangsched_framework.infos import QueueingParams
 from gangsched_framework.interface import Plugin
 from gangsched_framework.objects import Pod
-
-_Subject = TypeVar("_Subject")
-_Key = TypeVar("_Key")
 
 
 class WatchedClock:
@@ -53,14 +49,16 @@ class KeyWatch:
         """The plugins whose keys read the clock, but are not asked again because they declare ``stable_key``."""
         self._clock, self._gpu_seconds = clock, gpu_seconds
 
-    def watched(self, key_of: Callable[[_Subject], _Key], plugin: Plugin | None = None) -> Callable[[_Subject], _Key]:
+    def watched[Key, Subject](
+        self, key_of: Callable[[Subject], Key], plugin: Plugin | None = None
+    ) -> Callable[[Subject], Key]:
         """Wrap ``key_of`` to detect reads of the clock.
 
         For a job's key, pass ``plugin``, so that its ``stable_key`` counts. The job then gets its ``gpu_seconds``.
         """
         clock = self._clock
 
-        def ask(subject: _Subject) -> _Key:
+        def ask(subject: Subject) -> Key:
             if isinstance(subject, QueueingParams):
                 subject.gpu_meter = self._gpu_seconds
             reads = clock.reads

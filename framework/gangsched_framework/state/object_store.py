@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Mapping, Sequence
-from typing import Any, Generic, TypeVar, get_args
+from typing import Any, get_args
 
 from gangsched_framework.claims.devices import DeviceObject
 from gangsched_framework.claims.stored import Stored
@@ -12,9 +12,6 @@ from gangsched_framework.claims.writes import ClaimWrite, Target
 from gangsched_framework.custom_objects import CustomKind, CustomObject
 from gangsched_framework.saved_state import State
 from gangsched_framework.state.change_log import ChangeLog
-
-T = TypeVar("T", bound=Stored)
-Listed = TypeVar("Listed")
 
 StoredKind = type[Any] | CustomKind
 
@@ -26,7 +23,7 @@ def kind_in_store(obj: Stored) -> StoredKind:
     return CustomKind(obj.api_version, obj.kind) if isinstance(obj, CustomObject) else type(obj)
 
 
-class BasicLister(Generic[Listed]):
+class BasicLister[Listed]:
     """The current pods, nodes or PriorityClasses."""
 
     def __init__(self, objects: Mapping[str, Listed]) -> None:
@@ -41,7 +38,7 @@ class BasicLister(Generic[Listed]):
         return self._objects.values()
 
 
-class Lister(Generic[T]):
+class Lister[T: Stored]:
     """Reads the objects of one kind, including the changes that the scheduler has assumed.
 
     Collections have no defined order.
@@ -99,7 +96,7 @@ class ObjectStore:
     def __bool__(self) -> bool:
         return bool(self._delivered)
 
-    def lister(self, kind: type[T] | CustomKind) -> Lister[T]:
+    def lister[T: Stored](self, kind: type[T] | CustomKind) -> Lister[T]:
         if kind not in self._listers and isinstance(kind, CustomKind):
             self._listers[kind] = Lister()
         return self._listers[kind]
@@ -108,7 +105,7 @@ class ObjectStore:
         """Return the objects of all custom kinds."""
         return [obj for kind, lister in self._listers.items() if isinstance(kind, CustomKind) for obj in lister.all()]
 
-    def delivered(self, kind: type[T] | CustomKind, key: str) -> T | None:
+    def delivered[T: Stored](self, kind: type[T] | CustomKind, key: str) -> T | None:
         """The object as the host last delivered it, without assumed writes."""
         return self._delivered.get((kind, key))
 

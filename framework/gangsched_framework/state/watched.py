@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from gangsched_framework.objects import Node, Pod
-
-_Value = TypeVar("_Value")
 
 
 class Watcher(Protocol):
@@ -33,7 +31,7 @@ def reporting(method: Callable[..., Any]) -> Any:
     return call
 
 
-class WatchedDict(dict[str, _Value]):
+class WatchedDict[Value](dict[str, Value]):
     """A dict that can report its changes. A copy is a plain dict."""
 
     __slots__ = ()

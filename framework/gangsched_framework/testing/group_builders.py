@@ -4,10 +4,8 @@ make_composite_pod_group("root").min_group_count(2).obj()
 make_pod_group("train").min_count(3).parent("root").topology("rack").obj()
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
-from typing import Any, Generic, Literal, Self, TypeVar
+from typing import Any, Literal, Self
 
 from attrs import evolve, frozen
 
@@ -15,8 +13,6 @@ from gangsched_framework.durations import nanoseconds, timedelta_as_text
 from gangsched_framework.objects import QUEUE_NAME, CompositePodGroup, Condition, PodGroup, Queue
 from gangsched_framework.testing.checked import checked, checked_call
 from gangsched_framework.words import ConditionStatus, PreemptionPolicy
-
-_Group = TypeVar("_Group", PodGroup, CompositePodGroup)
 
 
 @checked_call
@@ -34,12 +30,12 @@ def make_composite_pod_group(name: str, namespace: str = "default") -> Composite
 
 @checked
 @frozen
-class _GroupBuilder(Generic[_Group]):
+class _GroupBuilder[Group: (PodGroup, CompositePodGroup)]:
     """The methods that the builders of PodGroups and CompositePodGroups share."""
 
-    _group: _Group
+    _group: Group
 
-    def obj(self) -> _Group:
+    def obj(self) -> Group:
         return evolve(self._group, labels=dict(self._group.labels), annotations=dict(self._group.annotations))
 
     def _with(self, **changes: Any) -> Self:

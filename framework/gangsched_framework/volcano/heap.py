@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from operator import lt
-from typing import Any, Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-class Heap(Generic[T]):
+class Heap[T]:
     """Sifts exactly as Go's container/heap does.
 
     ``heapq`` would do for a total order. Hierarchical queue orders are not transitive, and shares change while items

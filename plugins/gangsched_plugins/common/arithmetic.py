@@ -21,7 +21,7 @@ def round_half_away(number: float) -> int:
 
 
 def sum_in_order(numbers: Iterable[float]) -> float:
-    """Add from left to right, rounding each step as a loop in Go does (``sum`` corrects that since Python 3.12)."""
+    """Add from left to right, rounding each step as a loop in Go does (``sum`` corrects that)."""
     total: float = 0
     for number in numbers:
         total += number

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from typing import Generic, TypeVar
 
 from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_table import NodeTable
 
-Key = TypeVar("Key", bound=Hashable)
-Derived = TypeVar("Derived")
 
-
-class ByNodes(Generic[Key, Derived]):
+class ByNodes[Key: Hashable, Derived]:
     """Caches the results of ``derive`` until the table's ``classes`` are replaced."""
 
     def __init__(self, derive: Callable[[Key, NodeTable], Derived]) -> None:

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Hashable
-from typing import Generic, TypeVar
 
 from attrs import define, field
 
@@ -21,9 +20,6 @@ from gangsched_framework.state.node_classes import NodeClasses
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import Move, NodeTable
 
-Domain = TypeVar("Domain", bound=Hashable)
-State = TypeVar("State")
-
 MAX_KINDS = 8
 """The number of kinds of pods whose counts are kept. The roles of a job may take turns."""
 _FEW_MOVES = 64
@@ -32,7 +28,7 @@ _NODES_PER_MOVE = 8
 
 
 @define(eq=False)
-class SharedCounts(Generic[Domain]):
+class SharedCounts[Domain: Hashable]:
     """A count for each domain. Copies are independent, but store only their recent changes."""
 
     _shared: dict[Domain, int] = field(factory=dict)
@@ -56,13 +52,13 @@ class SharedCounts(Generic[Domain]):
 
 
 @define(eq=False)
-class _Kept(Generic[State]):
+class _Kept[State]:
     kind: object
     state: State
     cursor: Cursor[Move]
 
 
-class KeptCounts(Generic[State]):
+class KeptCounts[State]:
     """Keeps what PreFilter has counted on all nodes, for the latest kinds of pods."""
 
     def __init__(self) -> None:

@@ -52,7 +52,7 @@ def _quantity(text: str) -> Quantity:
     written = re.fullmatch(r"[-+]?\d*\.?(\d*)(.*)", text)
     try:
         nano = parse_quantity(str(text)).nano
-    except (GangschedError, ValueError):
+    except GangschedError, ValueError:
         raise ValueError(f"{text} is no quantity") from None
     assert written is not None
     decimals, suffix = written.groups()

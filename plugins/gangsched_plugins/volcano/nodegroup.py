@@ -129,5 +129,5 @@ def _parse_limits(text: str) -> dict[str, dict[str, int]] | None:
             group: written_amounts({name: parse_amount(str(amount)) for name, amount in (limits or {}).items()})
             for group, limits in json.loads(text).items()
         }
-    except (ValueError, AttributeError, RecursionError):
+    except ValueError, AttributeError, RecursionError:
         return None

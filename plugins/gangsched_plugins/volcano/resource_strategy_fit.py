@@ -122,7 +122,7 @@ def _of_pod(kind: str, text: str) -> Strategies:
     """A pod's own strategy. With malformed weights, every node scores 0."""
     try:
         weights = json.loads(text).items()
-    except (ValueError, AttributeError, RecursionError):
+    except ValueError, AttributeError, RecursionError:
         return {}
     valid = all(type(weight) is int and abs(weight) < 2**63 for _, weight in weights)
     return {name: (kind, weight) for name, weight in weights} if valid else {}

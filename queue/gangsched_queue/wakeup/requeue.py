@@ -25,7 +25,7 @@ class Strategy(IntEnum):
 
 
 SKIP, AFTER_BACKOFF, IMMEDIATELY = Strategy.SKIP, Strategy.AFTER_BACKOFF, Strategy.IMMEDIATELY
-"""Before Python 3.12, a module constant is much faster to look up than an enum member."""
+"""A module constant is faster to look up than an enum member."""
 
 
 @value(eq=False)

@@ -74,7 +74,7 @@ async def _act(request: Request) -> Response:
             if len(body) > limits.MAX_BYTES:
                 return PlainTextResponse(f"a request may have at most {limits.MAX_BYTES:,} bytes", 413)
         arguments = json.loads(body)
-    except (ValueError, RecursionError, ClientDisconnect):
+    except ValueError, RecursionError, ClientDisconnect:
         arguments = None
     if not isinstance(arguments, dict):
         return PlainTextResponse("send a JSON object", 400)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import Any
+
 import click
 from attrs import define
 
@@ -9,7 +12,6 @@ from gangsched.api import Engine
 from gangsched.cli.grouped_help import SCHEDULING, GroupedHelp
 from gangsched.cli.inputs import OnWarnings, apply_files
 from gangsched.cli.options import (
-    Command,
     config_option,
     gangs_option,
     gates_option,
@@ -42,13 +44,13 @@ class ClusterCommand(GroupedHelp):
     headings = _GROUPS
 
 
-def plugin_args_option(command: Command) -> Command:
+def plugin_args_option[Command: Callable[..., Any]](command: Command) -> Command:
     """``--plugin-arg``, any number of times, as a tuple for ``Engine(plugin_args=…)``."""
     text = "Set an argument of a plugin or controller, such as DecayedUsage.halfLife=24h. May be repeated."
     return click.option("--plugin-arg", "plugin_args", multiple=True, metavar="PLUGIN.NAME=VALUE", help=text)(command)
 
 
-def cluster_options(command: Command) -> Command:
+def cluster_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds a parameter for each field of ``ClusterOptions``."""
     text = "Read manifests from this file or directory, or from standard input (-)."
     files = click.option("-f", "--filename", "files", multiple=True, metavar="FILE", help=text)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from functools import wraps
-from typing import Any, ParamSpec
+from typing import Any
 
 from gangsched.cli.inputs import warn
 from gangsched.cli.output import narrow_width, print_document, print_text
@@ -13,18 +13,17 @@ from gangsched.documents import markdown
 from gangsched.documents.narrow import wrapped
 from gangsched.queue_check import QueueCheck, QueueRefused
 
-_Parameters = ParamSpec("_Parameters")
 _VERDICT = "The check FAILS, because the queues are invalid. No job was judged."
 
 
-def reporting_refused_queues(command: Callable[_Parameters, int]) -> Callable[_Parameters, int]:
+def reporting_refused_queues[**Parameters](command: Callable[Parameters, int]) -> Callable[Parameters, int]:
     """Decorate a CLI command so that invalid queue objects count as a failed check, and not as an input error.
 
     If the command raises QueueRefused, the wrapper prints that the check fails and why, and returns exit code 1.
     """
 
     @wraps(command)
-    def reporting(*args: _Parameters.args, **options: _Parameters.kwargs) -> int:
+    def reporting(*args: Parameters.args, **options: Parameters.kwargs) -> int:
         try:
             return command(*args, **options)
         except QueueRefused as refused:

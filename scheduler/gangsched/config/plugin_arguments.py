@@ -67,7 +67,7 @@ def _by_full_name(given: Mapping[str, Any]) -> dict[str, Any]:
 def _as_json(name: str, value: object) -> str:
     try:
         return json.dumps(plain_document(timedelta_as_text(value)))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise _error(
             f"{name} is a {type(value).__name__}; give a JSON value, or pass the plugin as an instance"
         ) from None

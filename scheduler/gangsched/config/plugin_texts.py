@@ -22,7 +22,7 @@ def texts_in_plugins(registry: Registry) -> frozenset[str]:
 def _texts_in(file: str) -> frozenset[str]:
     try:
         tree = ast.parse(Path(file).read_bytes())
-    except (OSError, SyntaxError, ValueError):  # a package may hold a template or a compiled module
+    except OSError, SyntaxError, ValueError:  # a package may hold a template or a compiled module
         return frozenset()
     constants = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant))
     return frozenset(value for value in constants if isinstance(value, str))

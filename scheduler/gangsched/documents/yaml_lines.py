@@ -71,5 +71,5 @@ def _walk(text: str) -> Iterator[tuple[int, list[str | int], int]]:
                 if kind is yaml.MappingStartEvent or kind is yaml.SequenceStartEvent:
                     in_map.append(kind is yaml.MappingStartEvent)
                     path.append(-1)
-    except (yaml.YAMLError, UnicodeEncodeError):  # the caller has already reported the syntax error
+    except yaml.YAMLError, UnicodeEncodeError:  # the caller has already reported the syntax error
         return

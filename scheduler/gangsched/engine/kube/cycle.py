@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Literal, Protocol, TypeVar
+from typing import Any, Literal, Protocol
 
 from attrs import define
 
@@ -19,7 +19,6 @@ from gangsched.engine.placing.pod_algorithm import PodAlgorithm
 from gangsched_framework.errors import GangschedError
 from gangsched_framework.infos import PoppedEntity, PoppedPodGroupInfo, QueuedPodInfo
 
-T = TypeVar("T")
 Stage = Literal["popped", "decided", "submitted", "broken off"]
 
 
@@ -80,7 +79,7 @@ class Cycle:
         """End the cycle: preempt if needed, emit the decisions, and requeue the pods that got no node."""
         return self._run_stage("submit", "decided", "submitted", lambda: self._cycle.submit(self._outcome))
 
-    def _run_stage(self, call: str, at: Stage, then: Stage, step: Callable[[], T]) -> T:
+    def _run_stage[T](self, call: str, at: Stage, then: Stage, step: Callable[[], T]) -> T:
         if self._stage != at:
             raise GangschedError(
                 f"{call}: {self}; call {call}() only when the cycle is {at}, because a cycle's steps run in a fixed "

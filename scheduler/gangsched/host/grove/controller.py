@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
 
 from attrs import evolve
 
@@ -23,7 +22,6 @@ from gangsched_framework.objects import QUEUE_NAME, ClusterObject, Group, Pod, P
 from gangsched_framework.profile import KAI, STAND_IN, real_scheduler
 from gangsched_framework.saved_state import State
 
-_Member = TypeVar("_Member", bound=Pod | Group)
 _PER_PROFILE = ("ConservativeBackfill", "RemainingTimePreemption")
 """The plugins that plan for, or evict, only the jobs of their own profile."""
 _MAY_BE_EVICTED = (
@@ -53,7 +51,7 @@ class Grove(Gate):
 
     # --- the stand-in -------------------------------------------------------------------------------------------------
 
-    def routed(self, obj: _Member) -> _Member:
+    def routed[Member: Pod | Group](self, obj: Member) -> Member:
         """Return the pod or group with the queue of its KAI label, and with the stand-in as its scheduler."""
         if queue := self._queue_for(obj):
             obj = evolve(obj, annotations={**obj.annotations, QUEUE_NAME: queue})

@@ -11,7 +11,6 @@ from queue import Empty, Queue
 
 class Inbox:
     def __init__(self) -> None:
-        # In Python 3.11, SimpleQueue.get blocks for ever if its timeout passes while a signal handler runs.
         self._calls: Queue[Callable[[], object]] = Queue()
 
     def post(self, call: Callable[..., object], *args: object) -> None:

@@ -47,7 +47,7 @@ def connect(kubeconfig: str | None, context: str | None = None) -> Client:
         return Client(name, Transport(cluster, user), str(chosen["namespace"]) if "namespace" in chosen else None)
     except LoginError as problem:
         raise GangschedError(f'{where}: context "{name}": {problem}') from None
-    except (AttributeError, TypeError, ValueError):
+    except AttributeError, TypeError, ValueError:
         raise GangschedError(f'{where}: context "{name}": a field of its cluster or user has the wrong type') from None
 
 
@@ -91,7 +91,7 @@ def _merged(paths: list[str]) -> tuple[str, dict[str, _Entries]]:
         except yaml.YAMLError as problem:  # the error's text quotes the line, which may hold a token
             mark = getattr(problem, "problem_mark", None)
             raise GangschedError(f"{path}{f':{mark.line + 1}' if mark else ''}: the file is not valid YAML") from None
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             raise GangschedError(
                 f"{path}: the file is not a kubeconfig, which lists named clusters, contexts and users"
             ) from None

@@ -97,8 +97,7 @@ class Login:
         return self._authority
 
     def tls(self, certificate: bytes) -> ssl.SSLContext:
-        # Build the context by hand. From Python 3.13 on, create_default_context refuses older cluster CAs that kubectl
-        # accepts.
+        # Build the context by hand. create_default_context refuses older cluster CAs that kubectl accepts.
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         try:
             if self._cluster.get("insecure-skip-tls-verify") is True:
@@ -108,7 +107,7 @@ class Login:
                 context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # Go trusts an intermediate authority too
             else:
                 context.load_default_certs()
-        except (ssl.SSLError, ValueError):
+        except ssl.SSLError, ValueError:
             raise LoginError("certificate-authority holds no PEM certificate") from None
         if certificate:
             with tempfile.TemporaryDirectory() as folder:  # ssl reads keys from files only; the folder is private
@@ -200,7 +199,7 @@ def _run_plugin(plugin: Entry, cluster: Entry, tell: Tell) -> Credentials:
             _pair(*((status.get(name) or "").encode() for name in ("clientCertificateData", "clientKeyData"))),
             datetime.fromisoformat(str(expiry)).timestamp() if expiry else math.inf,
         )
-    except (ValueError, KeyError, TypeError, AttributeError, yaml.YAMLError):
+    except ValueError, KeyError, TypeError, AttributeError, yaml.YAMLError:
         raise LoginError(f"{who} did not print an ExecCredential with a valid status") from None
     if answer.get("apiVersion", version) != version:
         raise LoginError(f"{who} answered with another apiVersion than {version}")
@@ -226,7 +225,7 @@ def _pem(entry: Entry, name: str) -> bytes:
         return _read(entry, name) if name in entry else b""
     try:
         return base64.b64decode(entry[f"{name}-data"])
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise LoginError(f"{name}-data is not valid base64") from None
 
 

@@ -22,7 +22,7 @@ from gangsched_framework.claims.stored import Stored
 from gangsched_framework.claims.volumes import PersistentVolume, PersistentVolumeClaim, StorageClass
 from gangsched_framework.objects import ClusterObject, Pod
 from gangsched_framework.pod_spec import VolumeRequest
-from gangsched_framework.state.object_store import T, kind_in_store
+from gangsched_framework.state.object_store import kind_in_store
 
 _VOLUMES = "pvc,pv,storageclasses,csinodes,csidrivers,csistoragecapacities,volumeattachments"
 _DEVICES = "resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses"
@@ -149,7 +149,7 @@ class _References:
             elif hint := self._hint(StorageClass):
                 self._context.warn_once("no default class", f"the pod needs a volume{hint}")
 
-    def _find(self, kind: type[T], key: str) -> T | None:
+    def _find[T: Stored](self, kind: type[T], key: str) -> T | None:
         found = self._stored.get((kind, key))
         what = f'{kind.__name__.lower()} "{key.rpartition("/")[2]}"'
         if found is None and kind.__name__ not in self._earlier:

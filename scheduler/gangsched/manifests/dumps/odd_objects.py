@@ -107,7 +107,7 @@ def _at(value: Any, path: Sequence[Step]) -> object:
     try:
         for step in path:
             value = value[step]
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return None
     return value
 

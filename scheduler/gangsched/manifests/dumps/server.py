@@ -98,7 +98,7 @@ def trimmed_pod(manifest: Raw) -> Raw:
     """
     try:
         spec, status = _trimmed_spec(manifest["spec"]), _trimmed_status(manifest.get("status") or {})
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         return manifest  # the shape check will report the error
     return {**manifest, "metadata": _without(manifest["metadata"], ("managedFields",)), "spec": spec, "status": status}
 

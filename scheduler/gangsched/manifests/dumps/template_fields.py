@@ -31,7 +31,7 @@ def fields_of_others(stored: Raw) -> set[FieldPath] | None:
     """The fields that a webhook or a tool has added since ``kubectl apply``. None if kubectl has left no manifest."""
     try:
         applied = json.loads(text_at(stored, "metadata", "annotations", LAST_APPLIED))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return stated_fields(stored) - stated_fields(applied)
 

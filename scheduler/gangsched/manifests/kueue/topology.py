@@ -101,7 +101,7 @@ def _slices(given: Mapping[str, str]) -> tuple[tuple[str, int], ...]:
 def _layers(text: str) -> tuple[tuple[str, int], ...]:
     try:
         layers = tuple((entry["topology"], entry["size"]) for entry in json.loads(text))
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         layers = ()
     if not 1 <= len(layers) <= _MOST_LAYERS or any((type(label), type(size)) != (str, int) for label, size in layers):
         raise found(describe(text), _LAYERS_FORM, SLICE_LAYERS)

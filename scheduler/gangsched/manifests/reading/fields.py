@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from gangsched.documents.errors import Step, invalid, missing, not_one_of, printable
 from gangsched_framework.errors import InputError
 
-T = TypeVar("T")
 Raw = Mapping[str, Any]
 """An object of a manifest whose shape has been checked."""
 
 
-def part(raw: Raw, name: str, decode: Callable[[Any], T]) -> T | None:
+def part[T](raw: Raw, name: str, decode: Callable[[Any], T]) -> T | None:
     """Apply ``decode`` to the field ``name``. None if the field is absent."""
     value = raw.get(name)
     if value is None:
@@ -24,7 +23,7 @@ def part(raw: Raw, name: str, decode: Callable[[Any], T]) -> T | None:
         raise error.under(name) from None
 
 
-def each(raw: Raw, name: str, decode: Callable[[Any], T]) -> tuple[T, ...]:
+def each[T](raw: Raw, name: str, decode: Callable[[Any], T]) -> tuple[T, ...]:
     """Apply ``decode`` to each item of the list ``name``."""
     items = raw.get(name)
     if not items:

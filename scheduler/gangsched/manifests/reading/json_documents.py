@@ -108,7 +108,7 @@ class JsonReader:
         if text.startswith("]", position):
             try:
                 rest, end = _STRICT.raw_decode(match[0] + text[position : position + 2**16])
-            except (InputError, ValueError, RecursionError):
+            except InputError, ValueError, RecursionError:
                 pass
             else:
                 end += position - len(match[0])
@@ -223,7 +223,7 @@ def _place_of_fault(text: str, position: int, decoder: json.JSONDecoder) -> tupl
 def _decodes(text: str, position: int, decoder: json.JSONDecoder) -> bool:
     try:
         decoder.raw_decode(text, position)
-    except (InputError, ValueError):
+    except InputError, ValueError:
         return False
     return True
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from math import fsum
-from typing import TypeVar
 
 from attrs import frozen
 
@@ -12,7 +11,6 @@ PERCENTS = (50, 90, 99)
 SLOWDOWN_BOUND = 10
 """The shortest duration, in seconds, that bounded slowdown divides by. Otherwise tiny jobs would dominate the mean."""
 _MILLISECOND = 1_000_000
-_Number = TypeVar("_Number", int, float)
 
 
 @frozen
@@ -56,7 +54,7 @@ def spread_of_ratios(ratios: Iterable[float]) -> dict[str, float]:
     return {"count": len(values), **{name: round(value, 6) for name, value in figures.items()}}
 
 
-def _percentiles(ordered: Sequence[_Number]) -> tuple[_Number, ...]:
+def _percentiles[Number: (int, float)](ordered: Sequence[Number]) -> tuple[Number, ...]:
     return tuple(ordered[nearest_rank(percent, len(ordered))] for percent in PERCENTS)
 
 

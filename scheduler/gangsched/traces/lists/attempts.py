@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from heapq import heappop, heappush
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from attrs import frozen
 
@@ -38,7 +38,7 @@ class ListedPod:
         return text_at(self.manifest, "status", "phase") == "Failed"
 
 
-Replica: TypeAlias = list[ListedPod]
+type Replica = list[ListedPod]
 """A first attempt, followed by its retries."""
 
 

@@ -17,7 +17,7 @@ from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched.manifests.workloads.keys import key_of, workload_key
 from gangsched.why.evidence.reports import refusal_to_create, reports
 from gangsched.why.evidence.victims import failure_lines
-from gangsched.why.model import Cause, S
+from gangsched.why.model import Cause, Simulator
 from gangsched.why.state.cluster import Cluster, Finding, was_refused
 from gangsched.why.state.jobs import Goal, Job
 from gangsched.why.wording import amount, counted, listed, number, per_unit
@@ -47,7 +47,7 @@ def is_starting(pod: Pod) -> bool:
     )
 
 
-def without_unread_volumes(engine: S) -> S:
+def without_unread_volumes[S: Simulator](engine: S) -> S:
     """Remove the volume claims from the dump's pending pods, in place, and return the engine.
 
     Claims that are missing from a dump would otherwise hide every other cause. Those that the cluster lacks too stay.

@@ -5,15 +5,12 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections.abc import Callable
 from operator import attrgetter
-from typing import Generic, TypeVar
 
 from attrs import define, evolve, field
 
 from gangsched_framework.fair_order import Key
 from gangsched_framework.objects import EntityKey
 from gangsched_queue.stores.backoff import release_time
-
-F = TypeVar("F")
 
 Member = tuple[Key, EntityKey]
 """A tree or pod of a batch. The members of a batch are popped in the order of these pairs."""
@@ -23,7 +20,7 @@ _DUE = attrgetter("due")
 
 
 @define(eq=False)
-class Batch(Generic[F]):
+class Batch[F]:
     """Trees that last failed at the same instant and have the same backoff, so they are ``due`` together.
 
     ``delays`` are the backoff durations from the current one on; the last one repeats. ``rounds`` counts the skipped
@@ -60,7 +57,7 @@ class Batch(Generic[F]):
 
 
 @define(eq=False)
-class Batches(Generic[F]):
+class Batches[F]:
     """The batches of one class of trees, in order of their next retry. ``due`` is the earliest."""
 
     batches: list[Batch[F]] = field(factory=list)

@@ -36,7 +36,9 @@ def causes_on_nodes(space: FreeSpace, shape: Shape, first: int, end: int) -> Cod
     fitting = enough
     for need in needs:
         if len(fitting):
-            slots = space.summed(partial(_slots_of, space, need), first + fitting[0], first + fitting[-1] + 1)
+            start = first + int(fitting[0])
+            stop = first + int(fitting[-1]) + 1
+            slots = space.summed(partial(_slots_of, space, need), start, stop)
             fitting = fitting[slots[fitting - fitting[0]] >= need.count]
     # Each kind of pod fits by itself now. Only packing shows whether they fit together, and in one domain.
     if len(needs) > 1:

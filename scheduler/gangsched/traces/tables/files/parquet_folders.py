@@ -27,7 +27,7 @@ def starts_like_parquet(path: str) -> bool:
             return False
         with Path(path).open("rb") as stream:
             return stream.read(len(PARQUET)) == PARQUET
-    except (OSError, ValueError):  # the text reader reports the bad path
+    except OSError, ValueError:  # the text reader reports the bad path
         return False
 
 

@@ -29,7 +29,7 @@ def table(items: Iterator[tuple[int, Any]], complaints: Complaints) -> Table:
                 complaints.add(line, found(f"no key {problem}", _ALLOWED))
             except ValueError as problem:
                 complaints.add(line, found(f"a bad time ({problem})", "a time such as 2017-10-07 01:12:09", "attempts"))
-            except (TypeError, AttributeError):
+            except TypeError, AttributeError:
                 complaints.add(line, found("JSON of another shape", _ALLOWED))
 
     return Table(1, _HEADER, rows())

@@ -54,7 +54,7 @@ def table(document: Mapping[str, Any], text: str, complaints: Complaints) -> Tab
                 yield line, _columns(job)
             except KeyError as problem:
                 complaints.add(line, found(f"no key {problem}", _A_JOB).under("jobs", number))
-            except (TypeError, AttributeError, ArithmeticError):
+            except TypeError, AttributeError, ArithmeticError:
                 complaints.add(line, found("JSON of another shape", _A_JOB).under("jobs", number))
 
     return json_records.table(jobs(), complaints)
