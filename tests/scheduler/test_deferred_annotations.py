@@ -1,0 +1,86 @@
+"""A user's class may annotate with types that only a type checker imports, since Python defers annotations."""
+
+from annotationlib import Format, ForwardRef, get_annotations
+
+import pytest
+
+from gangsched import Engine, make_node, make_pods, replay_trace, sweep
+
+PLUGINS = """
+import dataclasses
+import threading
+from typing import TYPE_CHECKING
+
+import attrs
+
+from gangsched_framework.status import unresolvable
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
+    from gangsched_framework.api import CycleState, Handle, NodeInfo, Pod, PodSpec, Status
+
+UNUSED_LOCK = threading.Lock()  # a pickle that took all globals along would fail
+
+
+class Closes:
+    closed: Collection[str] = ("node-1",)
+
+    def applies_to(self, spec: PodSpec) -> bool:
+        return True
+
+    def filter(self, state: CycleState, pod: Pod, node: NodeInfo) -> Status | None:
+        return unresolvable("closed") if node.name in self.closed else None
+
+
+class WithHandle(Closes):
+    def __init__(self, args: Mapping[str, object], handle: Handle) -> None:
+        pass
+
+
+@dataclasses.dataclass
+class AsDataclass(Closes):
+    closed: Collection[str] = ("node-1",)
+
+
+@attrs.define
+class WithAttrs(Closes):
+    closed: Collection[str] = ("node-1",)
+"""
+JOBS = [dict(submit=0, duration=60, gpus=16), dict(submit=0, duration=60, gpus=8)]
+
+
+@pytest.fixture(params=["Closes", "WithHandle", "AsDataclass", "WithAttrs"])
+def plugin(request):
+    """A class as a notebook defines it, so that a worker cannot import it."""
+    cell = {"__name__": "__main__"}
+    exec(PLUGINS, cell)
+    return cell[request.param]
+
+
+def test_an_engine_and_its_fork_run_the_plugin(plugin):
+    engine = Engine(plugins=[plugin])
+    engine.apply([make_node(name).capacity(gpu=1).obj() for name in ("node-1", "node-2")])
+    engine.apply(make_pods(2, "p").requests(gpu=1).obj())
+    for each in (engine.fork(), engine):
+        each.run()
+        assert list(each.bindings.values()) == ["node-2"]
+
+
+@pytest.mark.parametrize("plugin", ["AsDataclass", "WithAttrs"], indirect=True)
+def test_a_replay_gives_the_plugin_its_args(plugin):
+    own_args = {"name": plugin.__name__, "args": {"closed": ["node-1", "node-2"]}}
+    config = {
+        "apiVersion": "kubescheduler.config.k8s.io/v1",
+        "kind": "KubeSchedulerConfiguration",
+        "profiles": [{"pluginConfig": [own_args]}],
+    }
+    result = replay_trace(JOBS, "2x8gpu", config=config, plugins=[plugin], quiet=True)
+    assert [job["wait"] for job in result.whole_jobs] == [None, None]
+
+
+def test_a_sweep_sends_the_plugin_and_leaves_its_annotations(plugin, tmp_path):
+    swept = sweep(JOBS, "2x8gpu", policies="fifo", plugins=[plugin], cache=tmp_path / "cache")
+    assert not swept.failures
+    assert swept.runs[0]["never_placed"] == 1
+    assert isinstance(get_annotations(plugin.filter, format=Format.FORWARDREF)["pod"], ForwardRef)
