@@ -25,6 +25,7 @@ class Agent:
 def test_values_come_back_with_their_types(tmp_path):
     arrays = [np.array([[0.1, np.inf]], np.float32), np.zeros((0, 3), bool)]
     memory = [Counter("aab"), OrderedDict(b=1), defaultdict(float, {(1, "n"): 0.5}), deque([1], 5), *arrays]
+    memory.append(frozendict(a=1))
     Engine(plugins=[Agent(memory)]).save(tmp_path / "saved")
     Engine.load(tmp_path / "saved", plugins=[agent := Agent()])
     assert repr(agent.memory) == repr(memory)
