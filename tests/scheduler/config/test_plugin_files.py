@@ -103,6 +103,21 @@ def test_each_file_gets_the_modules_beside_it(statement, where):
     assert [picked(each) for each in reversed(engines)] == ["d", "c", "b"]
 
 
+@pytest.mark.parametrize(
+    "statement, node",
+    [
+        ("lazy import kit.deep", "kit.deep.NODE"),
+        ("lazy import loose.deep", "loose.deep.NODE"),
+        ("lazy import wanted", "wanted.NODE"),
+        ("lazy from loose import deep", "deep.NODE"),
+        ("lazy import json; lazy from wanted import NODE as N", "json.loads(json.dumps(N))"),
+    ],
+)
+def test_a_lazy_import_gets_the_module_beside_its_file(statement, node):
+    engines = [Engine(plugins=version(name, top=statement, inside=f"NODE = {node}")) for name in "bcd"]
+    assert [picked(each) for each in engines] == ["b", "c", "d"]
+
+
 def test_libraries_come_first():
     assert picked(Engine(plugins=version("b", "import attrs, colorsys; from wanted import NODE"))) == "b"
 
