@@ -1,17 +1,19 @@
-"""A user's class may annotate with types that only a type checker imports, since Python defers annotations."""
+"""A user's class may use what Python evaluates late, such as annotations with types that only a checker imports."""
 
-from annotationlib import Format, ForwardRef, get_annotations
+from annotationlib import Format, get_annotations
 
 import pytest
 
-from gangsched import Engine, make_node, make_pods, replay_trace, sweep
+from gangsched import Engine, compare, make_node, make_pods, replay_trace, sweep
 
 PLUGINS = """
 import dataclasses
 import threading
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal, get_args
 
 import attrs
+lazy import fnmatch
+lazy import xml.sax.saxutils
 
 from gangsched_framework.status import unresolvable
 
@@ -46,11 +48,32 @@ class AsDataclass(Closes):
 @attrs.define
 class WithAttrs(Closes):
     closed: Collection[str] = ("node-1",)
+
+
+type Verdict = Status | None
+type Tree = dict[str, Tree]
+type Closed = Literal["node-1"]
+MISSING = sentinel("MISSING")
+
+
+class WithAliases[T: Pod, **P]:
+    type Names = tuple[str, ...]
+
+    def filter(self, state: Tree, pod: T, node) -> Verdict:
+        return unresolvable("closed") if node.name in get_args(Closed.__value__) else None
+
+
+class WithLazyImports:
+    closed = MISSING
+
+    def filter(self, state, pod, node):
+        is_closed = self.closed is MISSING and fnmatch.fnmatch(xml.sax.saxutils.escape(node.name), "*-1")
+        return unresolvable("closed") if is_closed else None
 """
 JOBS = [dict(submit=0, duration=60, gpus=16), dict(submit=0, duration=60, gpus=8)]
 
 
-@pytest.fixture(params=["Closes", "WithHandle", "AsDataclass", "WithAttrs"])
+@pytest.fixture(params=["Closes", "WithHandle", "AsDataclass", "WithAttrs", "WithAliases", "WithLazyImports"])
 def plugin(request):
     """A class as a notebook defines it, so that a worker cannot import it."""
     cell = {"__name__": "__main__"}
@@ -83,4 +106,12 @@ def test_a_sweep_sends_the_plugin_and_leaves_its_annotations(plugin, tmp_path):
     swept = sweep(JOBS, "2x8gpu", policies="fifo", plugins=[plugin], cache=tmp_path / "cache")
     assert not swept.failures
     assert swept.runs[0]["never_placed"] == 1
-    assert isinstance(get_annotations(plugin.filter, format=Format.FORWARDREF)["pod"], ForwardRef)
+    annotations = get_annotations(plugin.filter, format=Format.FORWARDREF)
+    assert not any(isinstance(each, str) for each in annotations.values())
+
+
+@pytest.mark.quick(only=["WithAliases"])
+def test_a_comparison_sends_an_instance_to_its_processes(plugin):
+    instance = plugin({}, None) if plugin.__name__ == "WithHandle" else plugin()
+    compared = compare(JOBS, "2x8gpu", policies=["fifo", "kube"], plugins=[instance], processes=2, quiet=True)
+    assert [row["never_placed"] for row in compared.table] == [1, 1]
