@@ -108,13 +108,16 @@ def test_each_file_gets_the_modules_beside_it(statement, where):
     [
         ("lazy import kit.deep", "kit.deep.NODE"),
         ("lazy import loose.deep", "loose.deep.NODE"),
+        ("lazy import loose.deep as deep", "deep.NODE"),
+        ("lazy import loose.deep, loose.absent", "loose.deep.NODE"),
         ("lazy import wanted", "wanted.NODE"),
         ("lazy from loose import deep", "deep.NODE"),
         ("lazy import json; lazy from wanted import NODE as N", "json.loads(json.dumps(N))"),
     ],
 )
-def test_a_lazy_import_gets_the_module_beside_its_file(statement, node):
-    engines = [Engine(plugins=version(name, top=statement, inside=f"NODE = {node}")) for name in "bcd"]
+@pytest.mark.parametrize("gather", [list, iter], ids=["loaded together", "run in turn"])
+def test_a_lazy_import_gets_the_module_beside_its_file(statement, node, gather):
+    engines = gather(Engine(plugins=version(name, top=statement, inside=f"NODE = {node}")) for name in "bcd")
     assert [picked(each) for each in engines] == ["b", "c", "d"]
 
 
