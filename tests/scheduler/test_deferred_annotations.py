@@ -9,10 +9,11 @@ from gangsched import Engine, compare, make_node, make_pods, replay_trace, sweep
 PLUGINS = """
 import dataclasses
 import threading
-from typing import TYPE_CHECKING, Literal, get_args
+from typing import TYPE_CHECKING, Literal, cast, get_args
 
 import attrs
 lazy import fnmatch
+lazy import not_installed
 lazy import xml.sax.saxutils
 
 from gangsched_framework.status import unresolvable
@@ -53,21 +54,24 @@ class WithAttrs(Closes):
 type Verdict = Status | None
 type Tree = dict[str, Tree]
 type Closed = Literal["node-1"]
-MISSING = sentinel("MISSING")
+type Many[T] = tuple[T, ...]
 
 
 class WithAliases[T: Pod, **P]:
     type Names = tuple[str, ...]
 
     def filter(self, state: Tree, pod: T, node) -> Verdict:
-        return unresolvable("closed") if node.name in get_args(Closed.__value__) else None
+        closed = cast(Many[str], get_args(Closed.__value__))
+        return unresolvable("closed") if node.name in closed else None
 
 
 class WithLazyImports:
-    closed = MISSING
+    logs = False
 
     def filter(self, state, pod, node):
-        is_closed = self.closed is MISSING and fnmatch.fnmatch(xml.sax.saxutils.escape(node.name), "*-1")
+        if self.logs:
+            not_installed.log(node.name)
+        is_closed = fnmatch.fnmatch(xml.sax.saxutils.escape(node.name), "*-1")
         return unresolvable("closed") if is_closed else None
 """
 JOBS = [dict(submit=0, duration=60, gpus=16), dict(submit=0, duration=60, gpus=8)]

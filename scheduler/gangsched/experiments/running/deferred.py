@@ -8,10 +8,9 @@ import io
 import sys
 from annotationlib import Format, ForwardRef, call_evaluate_function, get_annotations
 from contextlib import ExitStack, suppress
-from functools import cache
 from importlib import import_module
 from types import FunctionType, LazyImportType
-from typing import Any, ParamSpec, TypeAliasType, TypeVar, TypeVarTuple
+from typing import Any, Never, ParamSpec, TypeAliasType, TypeVar, TypeVarTuple
 
 import cloudpickle  # type: ignore[import-untyped]
 
@@ -37,15 +36,13 @@ class DeferredPickler(cloudpickle.Pickler):  # type: ignore[misc]
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
         if kind is LazyImportType:
-            return _itself, (obj.resolve(),)
+            return _reduce_lazy_import(obj)
         if kind is ForwardRef:  # as the type of a dataclass's field, it holds all globals of its module
             return ForwardRef, (obj.__forward_arg__,)
         if kind in (ParamSpec, TypeVarTuple) or (kind is TypeVar and not _has_readable_bounds(obj)):
             return kind, (obj.__name__,)
         if kind is TypeAliasType and not _can_be_imported(obj):
             return self._reduce_alias(obj)
-        if kind is sentinel and not _can_be_imported(obj):
-            return _one_sentinel, (obj.__module__, obj.__name__)
         if kind is FunctionType and not _can_be_imported(obj):
             _run_lazy_imports(obj)
             self._make_annotations_readable(obj)
@@ -56,7 +53,7 @@ class DeferredPickler(cloudpickle.Pickler):  # type: ignore[misc]
             return ForwardRef, (alias.__name__,)
         self._begun_aliases.add(alias)
         value = call_evaluate_function(alias.evaluate_value, Format.FORWARDREF)
-        return TypeAliasType, (alias.__name__, value)
+        return _alias, (alias.__name__, value, alias.__type_params__)
 
     def _make_annotations_readable(self, function: FunctionType) -> None:
         """Turn the annotations into text for this pickle, if evaluating them fails."""
@@ -78,7 +75,15 @@ def _run_lazy_imports(function: FunctionType) -> None:
     for name in sorted(names):
         value = function.__globals__.get(name)
         if isinstance(value, LazyImportType):
-            function.__globals__[name] = value.resolve()
+            with suppress(ImportError):
+                function.__globals__[name] = value.resolve()
+
+
+def _reduce_lazy_import(lazy_import: Any) -> tuple[Any, ...]:
+    try:
+        return _itself, (lazy_import.resolve(),)
+    except ImportError as problem:
+        return _NotInstalled, (str(problem),)
 
 
 def _has_readable_bounds(parameter: TypeVar) -> bool:
@@ -101,7 +106,18 @@ def _itself(value: object) -> object:
     return value
 
 
-@cache
-def _one_sentinel(_module: str, name: str) -> object:
-    """Return the same sentinel for all pickles of a run, since code compares it by identity."""
-    return sentinel(name)
+def _alias(name: str, value: Any, parameters: tuple[Any, ...]) -> Any:
+    return TypeAliasType(name, value, type_params=parameters)
+
+
+class _NotInstalled:
+    """Stands for a lazy import that fails. As in the user's process, only using it is an error."""
+
+    def __init__(self, reason: str) -> None:
+        self._reason = reason
+
+    def __getattr__(self, name: str) -> Never:
+        raise ImportError(self._reason)
+
+    def __call__(self, *_arguments: object, **_keywords: object) -> Never:
+        raise ImportError(self._reason)
