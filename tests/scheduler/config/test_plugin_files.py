@@ -111,6 +111,7 @@ def test_each_file_gets_the_modules_beside_it(statement, where):
         ("lazy import loose.deep as deep", "deep.NODE"),
         ("lazy import loose.deep, loose.absent", "loose.deep.NODE"),
         ("lazy import wanted", "wanted.NODE"),
+        ("lazy from importlib import import_module", "import_module('wanted').NODE"),
         ("lazy from loose import deep", "deep.NODE"),
         ("lazy import json; lazy from wanted import NODE as N", "json.loads(json.dumps(N))"),
     ],
