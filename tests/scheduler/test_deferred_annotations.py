@@ -9,6 +9,7 @@ from gangsched import Engine, compare, make_node, make_pods, replay_trace, sweep
 PLUGINS = """
 import dataclasses
 import threading
+from contextlib import suppress
 from typing import TYPE_CHECKING, Literal, cast, get_args
 
 import attrs
@@ -66,11 +67,9 @@ class WithAliases[T: Pod, **P]:
 
 
 class WithLazyImports:
-    logs = False
-
     def filter(self, state, pod, node):
-        if self.logs:
-            not_installed.log(node.name)
+        with suppress(ModuleNotFoundError):
+            return not_installed and None
         is_closed = fnmatch.fnmatch(xml.sax.saxutils.escape(node.name), "*-1")
         return unresolvable("closed") if is_closed else None
 """

@@ -4,6 +4,7 @@ Any of them may name a type that only a type checker imports. cloudpickle evalua
 that a worker lacks.
 """
 
+import builtins
 import io
 import sys
 from annotationlib import Format, ForwardRef, call_evaluate_function, get_annotations
@@ -83,7 +84,7 @@ def _reduce_lazy_import(lazy_import: Any) -> tuple[Any, ...]:
     try:
         return _itself, (lazy_import.resolve(),)
     except ImportError as problem:
-        return _NotInstalled, (str(problem),)
+        return _failing_import, (problem,)
 
 
 def _has_readable_bounds(parameter: TypeVar) -> bool:
@@ -110,14 +111,12 @@ def _alias(name: str, value: Any, parameters: tuple[Any, ...]) -> Any:
     return TypeAliasType(name, value, type_params=parameters)
 
 
-class _NotInstalled:
-    """Stands for a lazy import that fails. As in the user's process, only using it is an error."""
+def _failing_import(problem: ImportError) -> object:
+    """Return a lazy import that raises ``problem`` on its first use, as it would in the user's process."""
 
-    def __init__(self, reason: str) -> None:
-        self._reason = reason
+    def fail(*_arguments: object) -> Never:
+        raise problem
 
-    def __getattr__(self, name: str) -> Never:
-        raise ImportError(self._reason)
-
-    def __call__(self, *_arguments: object, **_keywords: object) -> Never:
-        raise ImportError(self._reason)
+    frame: dict[str, object] = {"__builtins__": {**vars(builtins), "__import__": fail}}
+    exec("lazy import _not_installed", frame)
+    return frame["_not_installed"]
