@@ -1,5 +1,6 @@
 """A user's class may use what Python evaluates late, such as annotations with types that only a checker imports."""
 
+import multiprocessing
 from annotationlib import Format, get_annotations
 
 import pytest
@@ -114,7 +115,8 @@ def test_a_sweep_sends_the_plugin_and_leaves_its_annotations(plugin, tmp_path):
 
 
 @pytest.mark.quick(only=["WithAliases"])
-def test_a_comparison_sends_an_instance_to_its_processes(plugin):
+def test_a_comparison_sends_an_instance_to_its_processes(plugin, monkeypatch):
+    monkeypatch.setattr(multiprocessing, "get_start_method", lambda allow_none=False: "spawn")
     instance = plugin({}, None) if plugin.__name__ == "WithHandle" else plugin()
     compared = compare(JOBS, "2x8gpu", policies=["fifo", "kube"], plugins=[instance], processes=2, quiet=True)
     assert [row["never_placed"] for row in compared.table] == [1, 1]

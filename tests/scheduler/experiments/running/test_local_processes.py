@@ -5,11 +5,12 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from gangsched import compare
-from gangsched.experiments.running import replays
+from gangsched.experiments.running import replays, workers
 from gangsched.experiments.running.workers import in_processes
 from tests.docs.pages import blocks
 
@@ -38,8 +39,8 @@ def events(monkeypatch):
             events.append(f"join {self.task}")
             self.exitcode = {"dies": -9, "exits": 7}.get(self.task, 0)
 
-    monkeypatch.setattr(multiprocessing, "Process", Process)
-    monkeypatch.setattr(multiprocessing, "get_start_method", lambda: "fork")
+    monkeypatch.setattr(multiprocessing, "get_context", lambda _method: SimpleNamespace(Process=Process))
+    monkeypatch.setattr(multiprocessing, "get_start_method", lambda allow_none: "fork")
     return events
 
 
@@ -107,6 +108,30 @@ def test_a_script_without_a_guard_gets_one_error_that_names_it(call, method):
     done = as_script(f"import gangsched\ngangsched.{call}({jobs}, policies=['fifo', 'drf'], processes=2)", method)
     assert (done.returncode, done.stderr.count("Traceback")) == (1, 1)
     assert 'if __name__ == "__main__":' in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux forks")
+def test_a_script_needs_no_guard_on_linux():
+    code = "import gangsched\nprint(len(gangsched.sweep([dict(submit=0, duration=1, gpus=1)], policies='fifo').runs))"
+    done = as_script(code, None)
+    assert (done.returncode, done.stdout) == (0, "1\n"), done.stderr
+
+
+@pytest.mark.parametrize(
+    "chosen, platform, threads, modules, forks",
+    [
+        (None, "linux", 1, {}, True),
+        ("spawn", "linux", 1, {}, False),
+        (None, "darwin", 1, {}, False),
+        (None, "linux", 2, {}, False),
+        (None, "linux", 1, {"polars": None}, False),
+    ],
+)
+def test_workers_fork_only_where_that_is_safe(monkeypatch, chosen, platform, threads, modules, forks):
+    monkeypatch.setattr(multiprocessing, "get_start_method", lambda allow_none: chosen)
+    monkeypatch.setattr(workers, "sys", SimpleNamespace(platform=platform, modules=modules))
+    monkeypatch.setattr(workers, "threading", SimpleNamespace(active_count=lambda: threads))
+    assert (workers._start_method() == "fork") == forks
 
 
 CLASS_THAT_WORKERS_LACK = """
