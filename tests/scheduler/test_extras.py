@@ -18,16 +18,16 @@ def with_pip(monkeypatch):
 def test_the_hint_installs_the_packages_of_the_extra_into_this_python():
     sentence, _, command = str(missing_extra("the builder", "builder")).partition(": ")
     assert sentence == 'the builder needs the "builder" extra. Install it with'
-    assert shlex.split(command) == [sys.executable, "-m", "pip", "install", "starlette>=0.40", "uvicorn>=0.30"]
+    assert shlex.split(command) == [sys.executable, "-m", "pip", "install", "starlette>=1.11", "uvicorn>=0.59"]
 
 
 @pytest.mark.parametrize(
     "python, command",
     [
-        (r"C:\env\python.exe", r'C:\env\python.exe -m pip install "matplotlib>=3.8"'),
+        (r"C:\env\python.exe", r'C:\env\python.exe -m pip install "matplotlib>=3.11.2"'),
         (
             r"C:\a b\py.exe",
-            r'"C:\a b\py.exe" -m pip install "matplotlib>=3.8" (in PowerShell, put & before it)',
+            r'"C:\a b\py.exe" -m pip install "matplotlib>=3.11.2" (in PowerShell, put & before it)',
         ),
     ],
 )
@@ -50,4 +50,4 @@ def test_the_hint_needs_no_pip_in_the_environment(monkeypatch, tmp_path, file, p
     monkeypatch.setattr(extras, "sys", SimpleNamespace(platform="linux", executable="/a b/python", prefix=prefix))
     monkeypatch.setattr(extras, "find_spec", lambda name: None)
     monkeypatch.setattr(extras, "shutil", SimpleNamespace(which=programs.__contains__))
-    assert str(missing_extra("--report", "report")).endswith(f"with: {command} 'matplotlib>=3.8'")
+    assert str(missing_extra("--report", "report")).endswith(f"with: {command} 'matplotlib>=3.11.2'")
