@@ -110,11 +110,21 @@ def test_a_script_without_a_guard_gets_one_error_that_names_it(call, method):
     assert 'if __name__ == "__main__":' in done.stderr.splitlines()[-1]
 
 
+SCRIPT_WITHOUT_A_GUARD = """
+import _thread, time, warnings
+import gangsched
+
+warnings.simplefilter("always", DeprecationWarning)
+_thread.start_new_thread(time.sleep, (600,))  # like a library's idle thread, which `threading` does not count
+print(len(gangsched.sweep([dict(submit=0, duration=1, gpus=1)], policies="fifo").runs))
+"""
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux forks")
 def test_a_script_needs_no_guard_on_linux():
-    code = "import gangsched\nprint(len(gangsched.sweep([dict(submit=0, duration=1, gpus=1)], policies='fifo').runs))"
-    done = as_script(code, None)
+    done = as_script(SCRIPT_WITHOUT_A_GUARD, None)
     assert (done.returncode, done.stdout) == (0, "1\n"), done.stderr
+    assert "DeprecationWarning" not in done.stderr
 
 
 @pytest.mark.parametrize(
