@@ -1,4 +1,4 @@
-"""No decision adds floats with ``sum``, whose rounding differs from Go's and between Pythons."""
+"""No decision adds floats with ``sum``, whose rounding differs from Go's."""
 
 import builtins
 import sys

@@ -4,6 +4,7 @@ make_composite_pod_group("root").min_group_count(2).obj()
 make_pod_group("train").min_count(3).parent("root").topology("rack").obj()
 """
 
+# No `from __future__ import annotations`: checked_call could not resolve the type parameter Group from text.
 from datetime import timedelta
 from typing import Any, Literal, Self
 
