@@ -86,6 +86,17 @@ def test_a_summary_in_lower_case_is_skipped_if_no_sorting_has_put_it_there(repla
         ("Tue Jan  5 18:04:44 2027", "NODELIST PARTITION CPUS MEMORY GRES", "main 8 64000 gpu:8"),
         ("Fri Jan 15 08:04:44 2027", "NODELIST STATE CPUS MEMORY GRES", "idle 8 64000 gpu:8"),
         ("Tue Jan  5 18:04:44 UTC 2027", "NODELIST PARTITION CPUS MEMORY GRES NODES", "main 8 64000 gpu:8 1"),
+        (
+            "Tue Jan  5 06:04:44 PM UTC 2027",
+            "NODELIST PARTITION CPUS MEMORY GRES STATE NODES",
+            "main 8 64000 gpu:8 idle 1",
+        ),
+        (
+            "Tue 05 Jan 2027 06:04:44 PM UTC",
+            "NODELIST CPUS PARTITION MEMORY NODES GRES STATE",
+            "8 main 64000 1 gpu:8 idle",
+        ),
+        ("Tue  5 Jan 18:04:44 GMT 2027", "NODELIST CPUS PARTITION MEMORY GRES NODES", "8 main 64000 gpu:8 1"),
     ],
 )
 def test_the_date_that_sinfo_prints_above_its_table_is_skipped(replay, date, header, cells):
