@@ -26,6 +26,28 @@ def test_a_step_may_have_a_decimal_comma(tmp_path):
     assert jobs(tmp_path, "User", "701|ann", "701,0|", "701,1|") == ["701"]
 
 
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize(
+    ("ids", "expected"),
+    [
+        ("701.0 702.0", 2),
+        ("701,0 702,0", 2),
+        ("701.0 701.0 701.1 702.0", 2),  # the job, and then its steps
+        ("701.0 702 702.0", 1),  # a filter has dropped job 701, but not its step
+        ("701.0 701.batch", 0),
+    ],
+)
+def test_a_float_is_a_job_only_among_floats_if_no_column_tells(tmp_path, ids, expected):
+    assert len(jobs(tmp_path, "JobName", *(f"{each}|train" for each in ids.split()))) == expected
+
+
+def test_a_step_that_took_no_time_is_not_counted_as_a_job_that_never_started(tmp_path, capsys):
+    path = tmp_path / "jobs.txt"
+    path.write_text("JobID|Submit|ElapsedRaw|AllocTRES|State\n7|0|60|cpu=1|FAILED\n7.0|0|0|cpu=1|CANCELLED\n")
+    replay_trace(path, "1x8gpu")
+    assert "rows left out: 1 job step" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize("column", ["User", "JobName"])
 def test_an_id_with_a_thousands_separator_is_a_job(tmp_path, column):
     rows = ("998|ann", "1,001|ann", "1001.batch|", "123,456|bob")
