@@ -1,9 +1,11 @@
 """How many local processes run at once, and what ends them. Only the slow tests start real ones."""
 
+import ctypes.util
 import multiprocessing
 import os
 import subprocess
 import sys
+import warnings
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -127,21 +129,84 @@ def test_a_script_needs_no_guard_on_linux():
     assert "DeprecationWarning" not in done.stderr
 
 
+SCRIPT_WITH_A_THREAD_IN_ITS_FIRST_RUN = """
+import os, threading
+import gangsched
+
+if not os.path.exists("fetched"):  # like a download with a progress bar
+    os.mkdir("fetched")
+    threading.Thread(target=threading.Event().wait, daemon=True).start()
+gangsched.sweep([dict(submit=0, duration=1, gpus=1)], policies="fifo")
+print("swept")
+"""
+
+
+def test_a_worker_never_repeats_the_sweep_of_a_script_without_a_guard():
+    done = as_script(SCRIPT_WITH_A_THREAD_IN_ITS_FIRST_RUN, None)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert 'if __name__ == "__main__":' in done.stderr.splitlines()[-1]
+
+
+SCRIPT_WITH_OPENMP = """
+import ctypes, signal
+import gangsched
+
+def predict():
+    ctypes.CDLL({library!r}).GOMP_parallel(ctypes.CDLL(None).getpid, None, 2, 0)
+
+class Learned:
+    def score(self, state, pod, node):
+        predict()
+        return 1
+
+predict()
+
+if __name__ == "__main__":
+    signal.alarm(100)  # against the hang; the workers end with this process
+    swept = gangsched.sweep([dict(submit=0, duration=1, gpus=1)], "2x8gpu", policies="kube", plugins=[Learned])
+    print(len(swept.runs), swept.failures)
+"""
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux forks")
+def test_a_plugin_may_use_openmp_after_the_script_has():
+    if (library := ctypes.util.find_library("gomp")) is None:
+        pytest.skip("needs GNU OpenMP")
+    done = as_script(SCRIPT_WITH_OPENMP.format(library=library), None)
+    assert (done.returncode, done.stdout) == (0, "1 []\n"), done.stderr
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux forks")
 @pytest.mark.parametrize(
-    "chosen, platform, threads, modules, forks",
+    "chosen, platform, threads, modules, library, method",
     [
-        (None, "linux", 1, {}, True),
-        ("spawn", "linux", 1, {}, False),
-        (None, "darwin", 1, {}, False),
-        (None, "linux", 2, {}, False),
-        (None, "linux", 1, {"polars": None}, False),
+        (None, "linux", 1, {}, "/lib/libc.so.6", "fork"),
+        ("spawn", "linux", 1, {}, "/lib/libc.so.6", "spawn"),
+        (None, "darwin", 1, {}, "/lib/libc.so.6", "the default"),
+        (None, "linux", 2, {}, "/lib/libc.so.6", "the default"),
+        (None, "linux", 1, {"polars": None}, "/lib/libc.so.6", "spawn"),
+        (None, "linux", 2, {}, "/env/scikit_learn.libs/libgomp-a34b3233.so.1.0.0", "spawn"),
     ],
 )
-def test_workers_fork_only_where_that_is_safe(monkeypatch, chosen, platform, threads, modules, forks):
+def test_workers_fork_only_where_that_is_safe(monkeypatch, chosen, platform, threads, modules, library, method):
     monkeypatch.setattr(multiprocessing, "get_start_method", lambda allow_none: chosen)
+    monkeypatch.setattr(multiprocessing, "get_all_start_methods", lambda: ["the default"])
+    monkeypatch.setattr(ctypes.util, "dllist", lambda: [library])
     monkeypatch.setattr(workers, "sys", SimpleNamespace(platform=platform, modules=modules))
     monkeypatch.setattr(workers, "threading", SimpleNamespace(active_count=lambda: threads))
-    assert (workers._start_method() == "fork") == forks
+    assert workers._start_method() == method
+
+
+def test_a_filter_that_another_thread_adds_while_a_worker_starts_is_kept(monkeypatch):
+    def start():
+        warnings.filterwarnings("error", "of another thread")
+
+    context = SimpleNamespace(Process=lambda **_: SimpleNamespace(start=start))
+    monkeypatch.setattr(multiprocessing, "get_context", lambda _method: context)
+    workers._started("forkserver")
+    with pytest.raises(UserWarning):
+        warnings.warn("of another thread", stacklevel=1)
 
 
 CLASS_THAT_WORKERS_LACK = """
