@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import GangschedError, replay_trace
 
 
 def jobs(tmp_path, column, *rows):
@@ -32,7 +32,7 @@ def test_a_step_may_have_a_decimal_comma(tmp_path):
     [
         ("701.0 702.0", 2),
         ("701,0 702,0", 2),
-        ("701.0 701.0 701.1 702.0", 2),  # the job, and then its steps
+        ("701.0 701.0 702", 1),
         ("701.0 702 702.0", 1),  # a filter has dropped job 701, but not its step
         ("701.0 701.batch", 0),
     ],
@@ -41,11 +41,28 @@ def test_a_float_is_a_job_only_among_floats_if_no_column_tells(tmp_path, ids, ex
     assert len(jobs(tmp_path, "JobName", *(f"{each}|train" for each in ids.split()))) == expected
 
 
-def test_a_step_that_took_no_time_is_not_counted_as_a_job_that_never_started(tmp_path, capsys):
+def test_a_repeated_float_is_refused_until_the_ids_or_a_column_tell(tmp_path):
+    with pytest.raises(GangschedError, match=r"jobs\.txt:3: found the id 701\.0 again, .* or the column User"):
+        jobs(tmp_path, "JobName", "701.0|train", "701.0|python")
+    assert jobs(tmp_path, "JobName", "701|train", "701.0|python") == ["701"]
+    assert jobs(tmp_path, "User", "701.0|ann", "701.0|") == ["701"]
+
+
+def test_the_request_tells_a_float_from_its_step_in_any_order(tmp_path):
+    rows = ("701.0|", "702.0|", "702.0|cpu=1", "703.0|cpu=1", "703.0|cpu=1")
+    assert jobs(tmp_path, "ReqTRES", *rows) == ["702", "703", "703"]
+
+
+@pytest.mark.parametrize(
+    ("last", "left_out"),
+    [("7.0|0|0|cpu=1|CANCELLED", "2 job steps"), ("7|0|0||PENDING", "1 job steps, 1 never started")],
+)
+def test_a_row_that_took_no_time_is_left_out_for_the_right_reason(tmp_path, capsys, last, left_out):
+    lines = ["JobID|Submit|ElapsedRaw|AllocTRES|State", "7|0|60|cpu=1|FAILED", "7.batch|0|60|cpu=1|FAILED", last]
     path = tmp_path / "jobs.txt"
-    path.write_text("JobID|Submit|ElapsedRaw|AllocTRES|State\n7|0|60|cpu=1|FAILED\n7.0|0|0|cpu=1|CANCELLED\n")
+    path.write_text("\n".join(lines))
     replay_trace(path, "1x8gpu")
-    assert "rows left out: 1 job step" in capsys.readouterr().err
+    assert f"rows left out: {left_out}\n" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("column", ["User", "JobName"])
