@@ -179,21 +179,24 @@ def test_a_plugin_may_use_openmp_after_the_script_has():
 @pytest.mark.quick(every=1)
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux forks")
 @pytest.mark.parametrize(
-    "chosen, platform, threads, modules, library, method",
+    "chosen, platform, threads, library, method",
     [
-        (None, "linux", 1, {}, "/lib/libc.so.6", "fork"),
-        ("spawn", "linux", 1, {}, "/lib/libc.so.6", "spawn"),
-        (None, "darwin", 1, {}, "/lib/libc.so.6", "the default"),
-        (None, "linux", 2, {}, "/lib/libc.so.6", "the default"),
-        (None, "linux", 1, {"polars": None}, "/lib/libc.so.6", "spawn"),
-        (None, "linux", 2, {}, "/env/scikit_learn.libs/libgomp-a34b3233.so.1.0.0", "spawn"),
+        (None, "linux", 1, "/polars-study/libc.so.6", "fork"),
+        ("spawn", "linux", 1, "/lib/libc.so.6", "spawn"),
+        ("forkserver", "linux", 1, "/lib/libc.so.6", "forkserver"),
+        (None, "darwin", 1, "/lib/libc.so.6", "the default"),
+        (None, "linux", 2, "/lib/libc.so.6", "the default"),
+        (None, "linux", 1, "/env/_polars_runtime.abi3.so", "spawn"),
+        (None, "linux", 2, "/env/libgomp-a34b3233.so.1.0.0", "spawn"),
+        ("forkserver", "linux", 1, "/lib/libgomp.so.1", "spawn"),
+        ("fork", "linux", 1, "/lib/libgomp.so.1", "fork"),
     ],
 )
-def test_workers_fork_only_where_that_is_safe(monkeypatch, chosen, platform, threads, modules, library, method):
+def test_workers_fork_only_where_that_is_safe(monkeypatch, chosen, platform, threads, library, method):
     monkeypatch.setattr(multiprocessing, "get_start_method", lambda allow_none: chosen)
     monkeypatch.setattr(multiprocessing, "get_all_start_methods", lambda: ["the default"])
     monkeypatch.setattr(ctypes.util, "dllist", lambda: [library])
-    monkeypatch.setattr(workers, "sys", SimpleNamespace(platform=platform, modules=modules))
+    monkeypatch.setattr(workers, "sys", SimpleNamespace(platform=platform))
     monkeypatch.setattr(workers, "threading", SimpleNamespace(active_count=lambda: threads))
     assert workers._start_method() == method
 
