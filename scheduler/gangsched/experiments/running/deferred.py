@@ -108,7 +108,7 @@ def _itself(value: object) -> object:
 
 
 def _alias(name: str, value: Any, parameters: tuple[Any, ...]) -> Any:
-    return TypeAliasType(name, value, type_params=parameters)
+    return TypeAliasType(name, value, type_params=parameters)  # pyright: ignore[reportGeneralTypeIssues]
 
 
 def _failing_import(problem: ImportError) -> object:
