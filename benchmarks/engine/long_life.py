@@ -10,13 +10,13 @@ requests, so that it fills every cache. The memory is the peak of the process, w
     manifests   batch Jobs on an Engine
     service     examples/service.py, with gangs of 16 tasks that differ only in their names
 
-In single runs with Python 3.11 on Linux, each process started at about 63 MB, and its memory levelled off:
+In single runs with Python 3.15 on Linux, each process started at about 74 MB, and its memory levelled off:
 
     case        plateau   nearly reached after   jobs in the run
-    scheduler   123 MB    24,000 jobs            32,000
-    engine      124 MB    24,000 jobs            48,000
-    manifests   244 MB    72,000 jobs            96,000
-    service     160 MB    10,000 jobs            20,000
+    scheduler   139 MB    24,000 jobs            32,000
+    engine      140 MB    24,000 jobs            48,000
+    manifests   260 MB    72,000 jobs            96,000
+    service     182 MB    15,000 jobs            20,000
 
 No case has the few records that still grow. Among those, a deleted Queue keeps its past use under ``fairshare``, and
 forks and checkpoints copy the notes on the Jobs that a TTL has deleted. ``why`` keeps every lost pod that had no group,
