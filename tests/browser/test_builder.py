@@ -326,6 +326,7 @@ def open_link(page, address, rows, view="cycle"):
     settle(page)
 
 
+@pytest.mark.quick(only=[])
 def test_copies_of_an_owned_pod_wait_for_capacity_and_start_on_a_new_node(page):
     paste(page, *node_with_owned_pod())
     choose(page, "cart-0")

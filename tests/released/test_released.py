@@ -82,6 +82,7 @@ def run_program(case, monkeypatch):
         *("1.5.0/sweep-cache", "1.6.0/sweep-cache", "1.7.0/sweep-cache", "1.8.0/sweep-cache", "1.9.0/sweep-cache"),
         *("1.10.0/sweep-cache", "1.11.0/sweep-cache", "1.12.0/sweep-cache", "1.13.0/sweep-cache"),
         *("1.14.0/sweep-cache", "1.14.0/builder-link", "2.0.0/sweep-cache", "2.0.0/builder-link"),
+        *(f"1.{minor}.0/checkpoints" for minor in range(2, 14)),
     ]
 )
 @cases_with("python")

@@ -106,6 +106,7 @@ def test_a_replay_gives_the_plugin_its_args(plugin):
     assert [job["wait"] for job in result.whole_jobs] == [None, None]
 
 
+@pytest.mark.quick(only=["Closes", "WithLazyImports"])
 def test_a_sweep_sends_the_plugin_and_leaves_its_annotations(plugin, tmp_path):
     swept = sweep(JOBS, "2x8gpu", policies="fifo", plugins=[plugin], cache=tmp_path / "cache")
     assert not swept.failures

@@ -43,6 +43,7 @@ def is_of_plugin(frame):
     return isinstance(getattr(owner, "name", None), str) or owner.__name__.endswith(("Book", "Gate"))
 
 
+@pytest.mark.quick(only=["kube", "hdrf", "capacity", "reclaim", "subclass"])
 @pytest.mark.filterwarnings("error:.*the copy starts without")
 @pytest.mark.parametrize("setup", SETUPS)
 def test_no_call_escapes_the_timer_and_no_cycle_changes(setup):

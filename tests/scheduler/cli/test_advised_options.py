@@ -127,6 +127,7 @@ def test_the_advised_file_lists_a_lone_pod():
     assert (result.exit_code, "no job" in result.stderr) == (0, False)
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweeps_seeds_shuffle_tied_nodes_under_a_slowdown():
     write("jobs.csv", "submit,duration,gpus", "0,60s,16")
     result = gangsched_json(*SWEEP, "--nodes", "4x8gpu,rack=2", "--slowdown", "rack=2", "--seeds", "8")
@@ -134,6 +135,7 @@ def test_a_sweeps_seeds_shuffle_tied_nodes_under_a_slowdown():
     assert not [text for text in result["warnings"] if "ties" in text]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweeps_warning_is_early_and_names_its_runs_with_and_without_the_cache():
     write("jobs.csv", "submit,duration,gpus,queue", "0,1h,4,a", "0,1h,4,b")
     options = {"queues": [make_queue("a").guarantee(gpu=4).obj()], "cache": "cache", "processes": 1}

@@ -36,6 +36,7 @@ def test_the_tables_of_a_comparison():
     assert mixed_columns(result, "table", "by", "by_size", "resamples", "effects", "causes") == []
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_the_tables_of_a_sweep():
     result = sweep({"rows": JOBS}, ["2x8gpu", "1x8gpu"], seeds=2, require="wait_max<=1", processes=1, quiet=True)
     assert mixed_columns(result, "table", "runs", "settings", "effects") == []

@@ -8,6 +8,8 @@ import pytest
 from gangsched import compare, replay_trace, sweep
 from tests.scheduler.experiments.traces import native, pod
 
+pytestmark = pytest.mark.usefixtures("sweeps_without_workers")
+
 HOUR = 3600
 
 

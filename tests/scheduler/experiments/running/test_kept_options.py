@@ -34,6 +34,7 @@ def test_the_file_in_a_policys_text_joins_the_common_configuration():
     assert waits(compared("pack.yaml", {"own": {"policy": "kueue", "config": "kueue.yaml"}}).table)[0] > 60
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize("is_named", [False, True])
 def test_a_sweep_takes_mixed_clusters(is_named):
     Path("nodes.csv").write_text("name,gpus\na,8\n")
@@ -43,11 +44,13 @@ def test_a_sweep_takes_mixed_clusters(is_named):
     assert waits(runs) == waits(compare("jobs.csv", nodes, **QUIET).table[0] for nodes in clusters.values())
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_the_rows_of_a_node_table_are_one_cluster():
     (run,) = sweep("jobs.csv", [["name", "gpus"], ["8xa100", "8"]], **QUIET).runs
     assert (run["nodes"], run["never_placed"]) == ("<nodes 1>", 1)
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_only_a_policy_with_a_pool_can_clear_the_sweeps_nodes():
     clusters, policies = ["1x8gpu", "2x8gpu"], ["fifo+nodes=+pool=0..2x8gpu", "fifo+nodes=", "fifo+pool=0..2x8gpu"]
     runs = sweep("jobs.csv", clusters, policies=policies, **QUIET).runs

@@ -94,6 +94,7 @@ def test_run_folders_say_it_too():
     assert remarks(compare(runs=["now", "new"], quiet=True)) == [WEIGHTS]
 
 
+@pytest.mark.usefixtures("sweeps_without_workers")
 def test_a_sweep_says_it_also_from_its_cache():
     files(weight=3)
     policies = ["fifo+queues=now.json", "fifo+queues=new.json"]
