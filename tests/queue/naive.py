@@ -172,7 +172,7 @@ class Naive:
 
     def heard(self, entity: Entity) -> list[Waiting]:
         """The members that can wake an entity. While one holds it at the gate, those without a rejector cannot."""
-        is_held = entity.gated_by and any(member.gated_by for member in entity.members)
+        is_held = entity.gated_by and any(member.gated_by == entity.gated_by for member in entity.members)
         return [member for member in entity.members if member.rejected or member.pending or not is_held]
 
     # --- moves ----------------------------------------------------------------------------------------------------

@@ -280,6 +280,19 @@ def test_a_lone_pods_arrival_gives_a_replaced_member_its_rejector_whatever_the_s
     assert clusters[0].state == clusters[1].state
 
 
+@pytest.mark.parametrize("scoped", [True, False])
+def test_the_old_mark_of_a_lifted_gate_keeps_no_complete_gang_waiting(scoped):
+    cluster = Cluster(scoped=scoped)
+    cluster.add_group(group("a", 3))
+    cluster.add_pod(pod("p1", "a", gates=1))
+    cluster.add_pod(pod("p0", "a"))
+    cluster.update_pod(pod("p1", "a"))  # PreEnqueue now stops at p0, so p1 keeps its mark
+    cluster.delete_pod("p0")
+    cluster.add_pod(pod("p2", "a"))
+    cluster.add_pod(pod("p3", "a"))
+    assert [each.key for each in cluster.state.active] == [key("a")]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100))
 def test_many_long_stories(seed: int) -> None:
