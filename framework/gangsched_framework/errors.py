@@ -127,7 +127,7 @@ def is_timedelta(value: object) -> bool:
 def timedelta_nanoseconds(time: Any) -> int:
     """Return the exact nanoseconds of a timedelta of Python, pandas or numpy. Raises ValueError for numpy's NaT."""
     # numpy's own conversion to nanoseconds overflows in silence, so it gets only the units that Python lacks.
-    plain = time if isinstance(time, timedelta) else time.item()
+    plain = time.item() if hasattr(time, "astype") else time
     if plain is None:
         raise ValueError("NaT is no length of time")
     if not isinstance(plain, timedelta):
