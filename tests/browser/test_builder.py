@@ -179,6 +179,7 @@ def usage_of_nodes(page):
     return page.locator("#nodes .node").evaluate_all(script)
 
 
+@pytest.mark.quick(only=[])
 def test_each_node_at_each_step_of_a_preemption(page):
     """The captions alone say who is on which node, and the bars must agree with them."""
     click(page, "Preemption")
@@ -337,6 +338,7 @@ def test_copies_of_an_owned_pod_wait_for_capacity_and_start_on_a_new_node(page):
     expect(caption(page)).to_have_text("Result: 4 of 4 pods bound")
 
 
+@pytest.mark.quick(only=[])
 def test_a_new_member_has_its_siblings_constraints_and_a_new_node_has_the_taint(page):
     paste(page, *running_gang())
     click(page, "Result", "+ Pod in tune", "Result")
@@ -352,6 +354,7 @@ def test_a_new_member_has_its_siblings_constraints_and_a_new_node_has_the_taint(
     assert "tune-pod-1 on node-1" in bound_pods(page)
 
 
+@pytest.mark.quick(only=[])
 def test_a_running_pod_counts_the_request_in_its_form(page):
     paste(page, *node_with_owned_pod())
     choose(page, "cart-0")

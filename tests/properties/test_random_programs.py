@@ -323,6 +323,7 @@ def test_edits_of_waiting_trees_are_as_if_each_retry_had_run(seed, tmp_path):
     compare(seed, tmp_path, calls_on_trees)
 
 
+@pytest.mark.quick(only=[])
 def test_the_programs_skip_many_retries(tmp_path):
     few, many = compare(0, tmp_path)
     assert few < many / 2

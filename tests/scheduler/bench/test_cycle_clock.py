@@ -153,6 +153,7 @@ def test_coverage_is_paused_while_each_plugin_is_timed(gangsched_benchmark, benc
     assert (seen[-1], after) == (None, trace_function)
 
 
+@pytest.mark.quick(only=[])
 def test_pytest_does_not_warn_if_the_packages_were_imported_before_it_starts(tmp_path):
     # pytest marks the packages by itself for an installed wheel, but not for a checkout.
     packages = ("gangsched", "gangsched_framework", "gangsched_plugins", "gangsched_queue")

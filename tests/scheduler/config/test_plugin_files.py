@@ -342,6 +342,7 @@ def swept_runs():
     return len(sweep("jobs.csv", "1x8gpu", policies=["fifo"], processes=1, quiet=True).runs)
 
 
+@pytest.mark.quick(only=[])
 def test_a_sweep_in_a_pools_worker_names_a_pool_that_works():
     with multiprocessing.Pool(1) as pool, pytest.raises(GangschedError, match="ProcessPoolExecutor"):
         pool.apply(swept_runs)

@@ -86,6 +86,7 @@ def test_without_the_deletion_they_run_to_their_ends():
     assert [finished for _, finished, _ in ends(replayed())] == [100, 100, 5, 100]
 
 
+@pytest.mark.quick(only=[])
 def test_a_deletion_costs_no_more_with_a_longer_backlog():
     def lines(backlog, deletions):
         events = [{"gangsched_trace": 1}]
