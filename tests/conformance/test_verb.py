@@ -131,6 +131,7 @@ def test_json_holds_every_difference(tmp_path: Path) -> None:
     assert shown["scenarios"][0]["differences"] == [{"step": 14, "field": "t", "expected": 5, "got": 0}]
 
 
+@pytest.mark.quick(only=[])
 def test_several_processes_print_the_same(tmp_path: Path) -> None:
     path = write(tmp_path, changed([14, "t"], 5), *(scenario(f"s{i}") for i in range(9)))
     assert conform(path, "--jobs", "2").output == conform(path).output

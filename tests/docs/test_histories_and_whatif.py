@@ -5,6 +5,7 @@ import pytest
 from tests.docs.pages import assert_shown, follow
 
 
+@pytest.mark.quick(only=["whatif"])
 @pytest.mark.parametrize("page", ["histories", "whatif"])
 def test_the_opening_example_works_in_an_empty_folder(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

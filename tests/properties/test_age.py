@@ -163,7 +163,7 @@ def grown(young, old, *, slack):
     return {name: (young[name], count) for name, count in old.items() if count > 2 * young[name] + slack}
 
 
-@pytest.mark.quick(only=["kube-0", "bare-0"])
+@pytest.mark.quick(only=[])
 @pytest.mark.parametrize("seed", seeds(1, 6))
 @pytest.mark.parametrize(
     "host, policy",

@@ -186,7 +186,7 @@ def test_an_engine_and_its_forks_decide_as_the_plain_engine(seed):
     assert Story(seed).play(forks=True) == plain
 
 
-@pytest.mark.quick(every=1)
+@pytest.mark.quick(only=[])
 @pytest.mark.parametrize(
     ("seed", "owner", "method"),
     [

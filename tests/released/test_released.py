@@ -83,7 +83,8 @@ def run_program(case, monkeypatch):
         *("1.10.0/sweep-cache", "1.11.0/sweep-cache", "1.12.0/sweep-cache", "1.13.0/sweep-cache"),
         *("1.14.0/sweep-cache", "1.14.0/builder-link", "2.0.0/sweep-cache", "2.0.0/builder-link"),
         *(f"1.{minor}.0/checkpoints" for minor in range(2, 14)),
-    ]
+    ],
+    every=2,
 )
 @cases_with("python")
 def test_a_program_of_a_release_runs(case, monkeypatch):

@@ -115,7 +115,7 @@ def test_a_sweep_sends_the_plugin_and_leaves_its_annotations(plugin, tmp_path):
     assert not any(isinstance(each, str) for each in annotations.values())
 
 
-@pytest.mark.quick(only=["WithAliases"])
+@pytest.mark.quick(only=[])
 def test_a_comparison_sends_an_instance_to_its_processes(plugin, monkeypatch):
     monkeypatch.setattr(multiprocessing, "get_start_method", lambda allow_none=False: "spawn")
     instance = plugin({}, None) if plugin.__name__ == "WithHandle" else plugin()

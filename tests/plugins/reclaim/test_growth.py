@@ -70,7 +70,7 @@ SHAPES = (
 )
 
 
-@pytest.mark.quick(every=1)
+@pytest.mark.quick(only=[])
 @pytest.mark.parametrize("shape", SHAPES)
 def test_the_calls_grow_with_the_size(shape):
     calls(*shape(16))  # the first run also imports modules

@@ -226,7 +226,7 @@ def test_after_random_changes_each_status_is_what_its_pods_give(seed, tmp_path):
             assert allowed(engine, name) == max(0, healthy - desired[name])
 
 
-@pytest.mark.quick(only=["False"])
+@pytest.mark.quick(only=[])
 @pytest.mark.parametrize("is_one_call", [False, True])
 def test_the_work_is_linear_in_the_budgets_although_they_share_a_label(is_one_call):
     def calls(count):

@@ -97,6 +97,7 @@ def crowded_traces(draw: st.DrawFn) -> str:
     return "\n".join(lines) + "\n"
 
 
+@pytest.mark.quick(only=[])
 @given(text=crowded_traces(), nodes=st.sampled_from(NODES))
 @settings(max_examples=examples(25), deadline=None)
 def test_crowded_traces_end_alike(tmp_path_factory: pytest.TempPathFactory, text: str, nodes: str) -> None:

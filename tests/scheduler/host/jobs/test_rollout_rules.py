@@ -269,6 +269,7 @@ def calls_of_rollout(written, replicas):
     return calls
 
 
+@pytest.mark.quick(only=[])
 @pytest.mark.parametrize("written", [deployment, stateful_set, parallel_set, groups])
 @pytest.mark.parametrize("replicas", [160, pytest.param(1000, marks=pytest.mark.slow)])
 def test_the_cost_of_a_rollout_is_linear(written, replicas):

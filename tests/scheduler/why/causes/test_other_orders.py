@@ -54,7 +54,7 @@ def fits(nodes, sizes):
     return False
 
 
-@pytest.mark.quick(only=["volcano"])
+@pytest.mark.quick(only=[])
 @each_scheduler
 def test_the_answer_agrees_with_an_exhaustive_search(scheduler):
     seen = Counter()
