@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from gangsched import replay_trace
+from gangsched import Engine, replay_trace
 from gangsched.manifests.allocation import allocation_manifest
 from gangsched_framework.claims.devices import Device, ResourceClaim
 from gangsched_plugins.dynamic_resources import allocator
@@ -46,6 +46,10 @@ def partition(size):
     return {"consumesCounters": [{"counterSet": "card", "counters": {"memory": {"value": size}}}]}
 
 
+def numas(*values):
+    return {"attributes": {"numa": {"ints": list(values)}}}
+
+
 CASES = {
     "count": ([gpus("n1", 0), gpus("n2", 0, 0), claim("c", want(2))], "n2/g0 n2/g1"),
     "taken": ([gpus("n1", 0), HOLDER, claim("c")], CANNOT),
@@ -54,6 +58,26 @@ CASES = {
     "match": ([gpus("n1", 0, {}, 1, 1), claim("c", want(2), constraints=SAME)], "n1/g2 n1/g3"),
     "match across requests": ([gpus("n1", 0, 1, 1), claim("c", want(), want(), constraints=SAME)], "n1/g1 n1/g2"),
     "distinct": ([gpus("n1", 0, 0, 1), claim("c", want(2), constraints=DISTINCT)], "n1/g0 n1/g2"),
+    "lists match in a value of all": (
+        [gpus("n1", numas(0, 1), numas(1, 2), numas(0, 2), 1), claim("c", want(3), constraints=SAME)],
+        "n1/g0 n1/g1 n1/g3",
+    ),
+    "lists of two types": (
+        [gpus("n1", numas(1), {"attributes": {"numa": {"bools": [True]}}}), claim("c", want(2), constraints=SAME)],
+        CANNOT,
+    ),
+    "distinct lists are disjoint": (
+        [gpus("n1", numas(0, 1), numas(1, 2), 3, 0, numas(4, 5)), claim("c", want(3), constraints=DISTINCT)],
+        "n1/g0 n1/g2 n1/g4",
+    ),
+    "a list in a selector": (
+        [gpus("n1", numas(0), 1, numas(1, 2)), claim("c", want(cel=f"{NUMA} == [1, 2]"))],
+        "n1/g2",
+    ),
+    "includes": (
+        [gpus("n1", numas(0, 2), 0, numas(0, 1), 1), claim("c", want("all", cel=f"{NUMA}.includes(1)"))],
+        "n1/g2 n1/g3",
+    ),
     "backtracking": ([gpus("n1", 0, 1), claim("c", want(), want(cel=f"{NUMA} == 0"))], "n1/g1 n1/g0"),
     "fallback": ([gpus("n2", 0), claim("c", [want(2), want()])], "n2/g0"),
     "first choice scores higher": ([gpus("n1", 0), gpus("n3", 0, 0), claim("c", [want(2), want()])], "n3/g0 n3/g1"),
@@ -83,6 +107,14 @@ def test_one_claim(manifests, expected):
         assert expected in said
 
 
+def test_a_checkpoint_keeps_lists(tmp_path):
+    cluster(gpus("n1", numas(0, 1), numas(2), numas(1, 3))).save(tmp_path / "saved")
+    engine = Engine.load(tmp_path / "saved")
+    engine.apply(claim("c", want(2), constraints=SAME), pod("p", claims="c"))
+    assert (outcome(engine), devices_of(engine, "c")) == ("n1", "n1/g0 n1/g2")
+    assert not engine.warnings
+
+
 def test_the_search_is_bounded(monkeypatch):
     monkeypatch.setattr(allocator, "MAX_STEPS", 200)
     engine = cluster(gpus("n1", *[0, 1] * 15), claim("c", want(8), want(8), constraints=SAME), pod("p", claims="c"))
@@ -108,6 +140,9 @@ def test_the_search_is_bounded(monkeypatch):
         ("A.?x.value()", "CEL runtime error: optional.none() dereference"),
         ("A.model == 100 || A.model in [100] || A.ok == 1 || device.allowMultipleAllocations", False),
         ("A.v.minor() > 9.5 && A.v == semver('v1.10', true) && A.model.substring(1).replace('0', '') == '1'", True),
+        ("A.model.includes('H100') && A.v.includes(semver('1.10.0')) && A.?ok.orValue([]).includes(true)", True),
+        ("A.model.includes('H1') || A.ok.includes(1) || A.v.includes('1.10.0')", False),
+        ("A.x.includes(1)", "CEL runtime error: no such key: x"),
         ("A.model", "CEL runtime error: the result is not a bool"),
         ("A.model.nope()", "CEL runtime error: undeclared reference to 'nope', which is misspelt or not supported"),
         ("1 ) 2", "CEL compile error: invalid or unsupported syntax at 1:3"),

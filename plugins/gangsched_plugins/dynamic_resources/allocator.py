@@ -11,6 +11,7 @@ from gangsched_framework.claims.devices import (
     MAX_CLAIM_DEVICES,
     AllocatedDevice,
     Allocation,
+    Attribute,
     Device,
     DeviceClass,
     DeviceRequest,
@@ -26,6 +27,10 @@ MAX_STEPS = 20_000
 
 class AllocationError(Exception):
     """Ends the pod's attempt with an Error, as upstream does."""
+
+
+class PoolError(AllocationError):
+    """A request asks for all devices, but a pool of the node is incomplete or invalid. 1.38 refuses only that node."""
 
 
 class Allocator:
@@ -45,6 +50,7 @@ class Allocator:
 
     def search(self) -> bool:
         """Whether all requests can be met. Raises AllocationError."""
+        self._check_pools()
         if len(self._requests) > 1 and not self._has_enough():
             return False
         stack: list[Iterator[bool]] = []
@@ -55,6 +61,17 @@ class Allocator:
                 if not stack:
                     return False
         return True
+
+    def _check_pools(self) -> None:
+        """Raise PoolError if some request needs a full list of devices, even one that is only a later alternative."""
+        pool = next((pool for pool in self._node.pools.values() if pool.problem), None)
+        if pool is None:
+            return
+        for claim, alternatives in self._requests:
+            for request in alternatives:
+                if request.count is None:
+                    why = f"asks for all devices, but resource pool {pool.name} is currently {pool.problem}"
+                    raise PoolError(f"claim {claim.key}, request {request.name}: {why}")
 
     def _has_enough(self) -> bool:
         """Whether there are enough free devices. This fails fast, before the search tries every combination.
@@ -81,13 +98,7 @@ class Allocator:
         else:
             ours = {device.id for _, _, device in self._chosen}
             free = [device for device in selected if device.id not in self._taken and device.id not in ours]
-        if request.count is not None:
-            return free
-        for pool in self._node.pools.values():
-            if pool.problem:
-                why = f"asks for all devices, but resource pool {pool.name} is currently {pool.problem}"
-                raise AllocationError(f"claim {claim.key}, request {request.name}: {why}")
-        return free if len(free) == len(selected) else []
+        return free if request.count is not None or len(free) == len(selected) else []
 
     def _ways(self, claim: ResourceClaim, alternatives: Sequence[DeviceRequest]) -> Iterator[bool]:
         """Yield once for each way to meet a request. At each yield, ``_chosen`` holds that way's devices."""
@@ -122,13 +133,12 @@ class Allocator:
         """The ``free`` devices that the claim's constraints allow together with the chosen ones."""
         for rule in claim.spec.constraints:
             if request.is_among(rule.requests):
-                name = rule.attribute
-                seen = {d.attributes[name] for c, r, d in self._chosen if c is claim and r.is_among(rule.requests)}
-                free = [device for device in free if name in device.attributes]
-                if seen:
-                    free = [device for device in free if (device.attributes[name] in seen) != rule.distinct]
-                if rule.distinct and len({device.attributes[name] for device in free}) < count:
-                    return []
+                chosen = [d for c, r, d in self._chosen if c is claim and r.is_among(rule.requests)]
+                free = [device for device in free if rule.attribute in device.attributes]
+                if rule.distinct:
+                    free = _distinct_from(chosen, free, attribute=rule.attribute, count=count)
+                else:
+                    free = _matching(chosen, free, attribute=rule.attribute)
         return free
 
     def _has_counters(self, device: Device) -> bool:
@@ -162,3 +172,25 @@ class Allocator:
         expressions = dict.fromkeys(chain.from_iterable(term.match_expressions for term in terms))
         fields = dict.fromkeys(chain.from_iterable(term.match_fields for term in terms))
         return (NodeSelectorTerm(tuple(expressions), tuple(fields)),) if terms else None
+
+
+def _matching(chosen: Sequence[Device], free: list[Device], *, attribute: str) -> list[Device]:
+    """Return the ``free`` devices that have a value which all chosen ones have too."""
+    if not chosen:
+        return free
+    common = set.intersection(*(_values(device, attribute) for device in chosen))
+    return [device for device in free if common & _values(device, attribute)]
+
+
+def _distinct_from(chosen: Sequence[Device], free: list[Device], *, attribute: str, count: int) -> list[Device]:
+    """Return the ``free`` devices that share no value with a chosen one, or none if ``count`` cannot all differ."""
+    taken = {value for device in chosen for value in _values(device, attribute)}
+    free = [device for device in free if not taken & _values(device, attribute)]
+    # Devices with equal lists exclude each other, so the search need not try their combinations.
+    return free if len({device.attributes[attribute] for device in free}) >= count else []
+
+
+def _values(device: Device, attribute: str) -> set[Attribute]:
+    """Return each value of the attribute with its type. A single value counts as a list of one."""
+    kind, value = device.attributes[attribute]
+    return {(kind, each) for each in value} if isinstance(value, tuple) else {(kind, value)}

@@ -13,7 +13,7 @@ from celpy.celparser import CELParseError
 from celpy.celtypes import BoolType, IntType, ListType, MapType, StringType
 from celpy.evaluation import CELEvalError, Evaluator, base_functions
 
-from gangsched_framework.claims.devices import Device
+from gangsched_framework.claims.devices import Attribute, Device
 from gangsched_plugins.dynamic_resources.cel_functions import FUNCTIONS, OptionalValue, Quantity, converted, semver
 from gangsched_plugins.dynamic_resources.cel_overloads import OPERATORS, accepts, type_name
 
@@ -240,10 +240,16 @@ def _as_cel(device: Device) -> MapType:
     fields = {
         "driver": StringType(device.id[0]),
         "allowMultipleAllocations": BoolType(False),  # not modelled; the reader warns of a device that sets it
-        "attributes": _by_domain({name: _TYPES[kind](value) for name, (kind, value) in device.attributes.items()}),
+        "attributes": _by_domain({name: _attribute(each) for name, each in device.attributes.items()}),
         "capacity": _by_domain({name: Quantity(nano) for name, nano in device.capacity.items()}),
     }
     return MapType({StringType(name): value for name, value in fields.items()})
+
+
+def _attribute(attribute: Attribute) -> Any:
+    kind, value = attribute
+    convert = _TYPES[kind]
+    return ListType(map(convert, value)) if isinstance(value, tuple) else convert(value)
 
 
 def _by_domain(values: Mapping[str, Any]) -> MapType:
