@@ -1,0 +1,54 @@
+"""A gang starts after the pod that held it at its gate has left."""
+
+import pytest
+
+from gangsched import Engine, make_composite_pod_group, make_node, make_pod, make_pod_group
+from gangsched_framework.durations import SECOND
+
+
+def member(name, group="train"):
+    return make_pod(name).requests(gpu=1).in_group(group)
+
+
+def held_at_gate(*objects, **options):
+    engine = Engine(**options)
+    engine.apply(make_node("n").capacity(gpu=8).obj(), *objects)
+    engine.run_until("10s")
+    assert not engine.bindings
+    return engine
+
+
+def gang(gated):
+    pods = [(member(name).gate("hold") if name in gated else member(name)).obj() for name in "abc"]
+    return [make_pod_group("train").min_count(2).obj(), *pods]
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize("accelerators", [True, False])
+@pytest.mark.parametrize(("policy", "start"), [("kube", 330), ("drf", 10)])
+def test_it_starts_at_the_periodic_flush_or_under_on_release_at_once(tmp_path, policy, start, accelerators):
+    engine = held_at_gate(gang(gated="a"), policy=policy, accelerators=accelerators)
+    engine.delete("pod/a")
+    engine.save(tmp_path / "saved.json")
+    for each in (engine.fork(), Engine.load(tmp_path / "saved.json"), engine):
+        each.run()
+        assert (sorted(each.bindings), each.now) == (["default/b", "default/c"], start * SECOND)
+
+
+@pytest.mark.parametrize("policy", ["kube", "drf"])
+def test_a_second_gate_still_holds_it_and_the_run_ends(policy):
+    engine = held_at_gate(gang(gated="ab"), policy=policy)
+    engine.delete("pod/a")
+    engine.run()
+    assert not engine.bindings
+    engine.core._check()
+
+
+@pytest.mark.parametrize("policy", ["kube", "drf"])
+def test_a_tree_starts_without_the_deleted_child_whose_pod_was_gated(policy):
+    root = make_composite_pod_group("tree").min_group_count(1).obj()
+    children = [make_pod_group(name).min_count(1).parent("tree").obj() for name in "ab"]
+    engine = held_at_gate(root, children, member("a", "a").gate("hold").obj(), member("b", "b").obj(), policy=policy)
+    engine.delete(children[0])
+    engine.run()
+    assert list(engine.bindings) == ["default/b"]
