@@ -50,6 +50,12 @@ def engine_with(*manifests, **options):
     return engine
 
 
+def bind_a_passing_pod(engine):
+    engine.apply(pod("passing", 0))
+    engine.run()
+    engine.delete("pod/passing")
+
+
 def victims(engine):
     engine.apply(urgent())
     engine.run()
@@ -72,7 +78,7 @@ def events(*nodes):
         ((), {}, "1.38"),
         (("v1.34.1-gke.100",), {}, "1.37"),
         (("unknown", "v1.37.2"), {}, "1.37"),
-        (("v1.37.2", "v1.38.0"), {}, "1.37"),
+        (("v1.37.2", "v1.38.0"), {}, "1.38"),
         (("v1.38.0", "v1.37.2"), {}, "1.38"),
         (("v1.40.0",), {}, "1.38"),
         (("v1.38.0",), {"emulated_version": "1.37"}, "1.37"),
@@ -83,7 +89,7 @@ def events(*nodes):
         ((), {"config": CONFIG | {"emulatedVersion": "1.37"}, "emulated_version": "1.38"}, "1.38"),
     ],
 )
-def test_a_stated_release_decides_or_else_the_first_node_that_has_one(nodes, options, release):
+def test_a_stated_release_decides_or_else_the_newest_kubelet(nodes, options, release):
     engine = engine_with(scene(*nodes), **options)
     assert engine.core.emulated_version == release
     assert victims(engine.fork()) == victims(engine) == VICTIMS[release]
@@ -107,7 +113,7 @@ def test_an_older_release_is_not_taken_for_a_slip_of_the_newest():
 
 
 @pytest.mark.parametrize("accelerators", [True, False])
-def test_a_node_decides_after_cycles_have_run(accelerators):
+def test_a_node_decides_after_cycles_that_have_bound_nothing(accelerators):
     engine = engine_with(scene(), pod("waits", 8, priority=0), accelerators=accelerators)
     engine.run()
     engine.apply(node_of("v1.37.2", "late", gpus=0))
@@ -142,9 +148,26 @@ def test_a_copy_goes_on_as_its_original(tmp_path):
             assert victims(copy) == VICTIMS[release]
 
 
-def test_a_state_without_a_release_keeps_1_37():
-    state = engine_with(scene("v1.38.0"))._export("test")
-    del state["core"]["release"], state["core"]["is_release_chosen"]
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize(("first", "late", "kept"), [("", "v1.34.3", "1.38"), ("v1.37.2", "v1.38.0", "1.37")])
+@pytest.mark.parametrize("has_bound", [True, False])
+def test_the_first_binding_fixes_the_release_also_in_a_copy(tmp_path, has_bound, first, late, kept):
+    engine = engine_with(scene(first))
+    if has_bound:
+        bind_a_passing_pod(engine)
+    engine.save(tmp_path / "saved.json")
+    reconfigured = engine.fork()
+    reconfigured.reconfigure(Engine().config)
+    for each in (engine.fork(), Engine.load(tmp_path / "saved.json"), reconfigured, engine):
+        each.apply(node_of(late, "late", gpus=0))
+        assert (victims(each) == VICTIMS[kept]) == has_bound
+
+
+@pytest.mark.parametrize("missing", ["is_release_fixed", "release is_release_chosen is_release_fixed"])
+def test_the_state_of_an_earlier_release_keeps_1_37(missing):
+    state = engine_with(scene("v1.37.2"))._export("test")
+    for key in missing.split():
+        del state["core"][key]
     engine = Engine()
     engine._restore(state, ())
     engine.reconfigure(Engine(policy="kube").config)
@@ -155,6 +178,7 @@ def test_a_state_without_a_release_keeps_1_37():
 @pytest.mark.parametrize(("first", "options"), [("v1.38.0", {"emulated_version": "1.37"}), ("v1.37.2", {})])
 def test_another_configuration_keeps_the_release_unless_it_states_one(first, options):
     engine = engine_with(scene(first), **options)
+    bind_a_passing_pod(engine)
     engine.reconfigure(Engine().config)
     engine.apply(node_of("v1.38.0", "late", gpus=0))
     assert victims(engine.fork()) == VICTIMS["1.37"]
@@ -315,11 +339,19 @@ def test_a_release_after_1_38_warns_if_kube_scheduler_has_a_pod(version, manifes
     assert said(node_of(version), manifest) == wanted
 
 
-def test_a_half_upgraded_cluster_warns_until_the_release_is_stated():
-    (warning,) = said(scene("v1.37.2", "v1.38.0"))
+def test_a_newer_node_after_the_first_binding_warns_until_the_release_is_stated():
+    def said_after_upgrade(**options):
+        engine = engine_with(node_of("v1.37.2"), pod("p"), **options)
+        engine.run()
+        engine.apply(node_of("v1.38.0", "late"))
+        engine.run()
+        return [text for text in engine.fork().warnings if "Kubernetes" in text]
+
+    assert said(scene("v1.37.2", "v1.38.0")) == []
+    (warning,) = said_after_upgrade()
     assert warning.endswith("set emulatedVersion to 1.38")
     for release in VICTIMS:
-        assert said(scene("v1.37.2", "v1.38.0"), config=CONFIG | {"emulatedVersion": release}) == []
+        assert said_after_upgrade(config=CONFIG | {"emulatedVersion": release}) == []
 
 
 @pytest.mark.parametrize("question", ["run", "run -o wide", "why job/urgent", "why", "explain podgroup/urgent"])
