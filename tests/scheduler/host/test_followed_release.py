@@ -271,6 +271,13 @@ def test_both_paths_of_a_table_follow_its_nodes(tmp_path, full_engine):
     assert (config["emulatedVersion"], config["origins"]["emulatedVersion"]) == ("1.37", "cluster")
 
 
+@pytest.mark.parametrize("kubelets", [("v1.37.2", "v1.38.0"), ("v1.38.0", "v1.37.2")])
+def test_the_order_of_a_tables_nodes_chooses_no_release(tmp_path, kubelets):
+    table = [{"submit": 0, "duration": 1, "gpus": 1}]
+    replay_trace(table, scene(*kubelets)[:2], policy="fifo", out=tmp_path, quiet=True)
+    assert json.loads((tmp_path / "run.json").read_text())["emulated_version"] == "1.38"
+
+
 def test_a_replay_waits_for_the_first_node_and_names_its_choice():
     early = [{"t": second, "add": pod(f"early-{second}", 0)} for second in range(2)]
     notes = []
