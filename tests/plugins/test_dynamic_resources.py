@@ -107,6 +107,32 @@ def test_one_claim(manifests, expected):
         assert expected in said
 
 
+INCOMPLETE = gpus("n1", 0, pool={"name": "x", "resourceSliceCount": 2})
+INVALID = gpus("n1", partition(1))
+
+
+@pytest.mark.parametrize(
+    "bad,request_,version,expected",
+    [
+        (INCOMPLETE, want("all"), "1.38", "n2"),
+        (INVALID, want("all"), "1.38", "n2"),
+        (INCOMPLETE, want("all"), "1.37", f"resource pool {DRIVER}/x is currently being updated"),
+        (INCOMPLETE, [want(), want("all")], "1.38", "n2"),
+    ],
+)
+def test_a_bad_pool_keeps_a_claim_for_all_devices_off_its_node(bad, request_, version, expected):
+    others = [gpus("n1", 0, name="good", pool={"name": "good"}), gpus("n2", 0)]
+    engine = cluster(bad, *others, claim("c", request_), pod("p", claims="c"), emulated_version=version)
+    assert outcome(engine).endswith(expected)
+
+
+def test_a_claim_for_all_devices_starts_once_the_pool_is_complete():
+    engine = cluster(INCOMPLETE, claim("c", want("all")), pod("p", claims="c"))
+    assert f"1 claim default/c, request r0: asks for all devices, but resource pool {DRIVER}/x" in outcome(engine)
+    engine.apply(gpus("n1", {"name": "g1"}, name="rest", pool={"name": "x", "resourceSliceCount": 2}))
+    assert (outcome(engine), devices_of(engine, "c")) == ("n1", "x/g0 x/g1")
+
+
 def test_a_checkpoint_keeps_lists(tmp_path):
     cluster(gpus("n1", numas(0, 1), numas(2), numas(1, 3))).save(tmp_path / "saved")
     engine = Engine.load(tmp_path / "saved")
