@@ -46,6 +46,12 @@ CASES = [
         want_scores={"a": 100},
     ),
     Case(
+        name="sizes whose sum exceeds 64 bits score the most",
+        pod=runs("a:1", "b:1"),
+        nodes=[roomy("a").image("a:1", size="7Ei").image("b:1", size="7Ei")],
+        want_scores={"a": 100},
+    ),
+    Case(
         name="two containers of one image count it twice",
         pod=runs("a:1", "a:1"),
         nodes=[roomy("n").image("a:1", size="400Mi"), roomy("m")],
@@ -106,6 +112,18 @@ CASES = [
 @pytest.mark.parametrize("case", CASES, ids=attrgetter("name"))
 def test_scores(case: Case) -> None:
     check(ImageLocality, case)
+
+
+@pytest.mark.parametrize("case", CASES, ids=attrgetter("name"))
+def test_the_column_has_the_same_scores(case: Case) -> None:
+    snapshot = make_snapshot([node.obj() for node in case.nodes])
+    pod = case.pod if isinstance(case.pod, Pod) else case.pod.obj()
+    columns = ImageLocality({}, FakeHandle(snapshot)).columns(pod, snapshot.table)
+    if columns is None:
+        assert "64 bits" in case.name
+        return
+    scores = [0] * len(case.nodes) if columns.score is None else columns.score.vector().tolist()
+    assert dict(zip(snapshot.table.names, scores, strict=True)) == case.want_scores
 
 
 def test_one_plugin_scores_pod_after_pod() -> None:
