@@ -269,6 +269,18 @@ def test_amounts_of_the_pod_in_its_status_alone_are_totals_beside_that_of_the_sp
     assert nonzero(infeasible) == (500, 3 * MI)
 
 
+@pytest.mark.parametrize("pod_level", [None, amounts(cpu="2")])
+@pytest.mark.parametrize(
+    "reported, reason, counted",
+    [("3", "", 3000), ("5", "", 5000), ("2", "", 3000), ("2500m", "Infeasible", 2500), ("500m", "Infeasible", 1000)],
+)
+def test_the_overhead_that_the_status_of_a_pod_includes_counts_once(pod_level, reported, reason, counted) -> None:
+    spec = PodSpec((container("a", cpu="2"),), overhead=amounts(cpu="1"), resources=pod_level)
+    pod = resized(spec, {"": StatusAmounts(amounts(cpu=reported), amounts(cpu=reported))}, reason)
+    assert pod.usage.requested == Resources(counted)
+    assert amounts_of_pod(pod) == amounts(cpu=f"{counted}m")
+
+
 def test_the_incoming_pod_uses_its_spec_only_and_a_pod_without_status_amounts_uses_it_as_well() -> None:
     spec = PodSpec((container("a", cpu="1"),))
     pod = resized(spec, {"a": amounts(cpu="3")})
