@@ -24,7 +24,7 @@ ROLES = ("jobset.sigs.k8s.io/replicatedjob-name", "training.kubeflow.org/replica
 INDEX = "batch.kubernetes.io/job-completion-index"
 KEYS = {
     "steps": {"by"},
-    "command": {"exit", "json", "contains", "bound"},
+    "command": {"exit", "json", "contains", "bound", "differs_reason"},
     "why": set(),
 }
 """The key that makes each sort of case, and the other keys that it may have."""
@@ -114,8 +114,8 @@ def test_the_answer_of_a_command(case):
     result = gangsched(*shlex.split(case["command"]))
     assert agrees(result.exit_code, case.get("exit", 0)), result.stderr
     answer = json.loads(result.stdout)
-    for path, want in case.get("json", {}).items():
-        assert agrees(look_up(answer, path), want), path
+    differing = [path for path, want in case.get("json", {}).items() if not agrees(look_up(answer, path), want)]
+    assert bool(differing) == ("differs_reason" in case), differing
     for words in case.get("contains", []):
         assert words.lower() in result.stdout.lower()
     for job, count in case.get("bound", {}).items():

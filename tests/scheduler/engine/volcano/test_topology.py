@@ -7,7 +7,10 @@ from pathlib import Path
 import pytest
 import yaml
 
+from gangsched_framework.hypernodes import NetworkTopology
+from gangsched_framework.testing import make_pod
 from tests.scheduler.cli.command import gangsched, gangsched_json
+from tests.scheduler.engine.volcano.cluster import bound, cluster, conf, job
 from tests.scheduler.engine.volcano.racks import (
     POD,
     RACK,
@@ -33,7 +36,8 @@ ROOT = Path(__file__).resolve().parents[4]
         (vcjob(5, RACK), ""),
         (vcjob(4, {"highestTierAllowed": 2}), "cccc"),
         (vcjob(5, {"mode": "soft"}), "aaabb"),
-        (vcjob(5, RACK, minAvailable=2), ""),
+        (vcjob(5, RACK, minAvailable=4), "cccc"),
+        (vcjob(6, RACK, minAvailable=5), ""),
         (vcjob(4, RACK, minAvailable=2), "cccc"),
         (vcjob(4, partitions=pairs(2)), "bbaa"),
         (vcjob(4, RACK, partitions=pairs(2)), "cccc"),
@@ -43,6 +47,25 @@ ROOT = Path(__file__).resolve().parents[4]
 )
 def test_a_job_takes_the_fullest_hypernode_of_the_lowest_tier(submitted, expected):
     assert racks_of(after([*racks(a=3, b=2, c=4), submitted])) == expected
+
+
+@pytest.mark.parametrize(
+    ("requests", "expected"),
+    [
+        ([(9, "1Gi"), (1, "1Gi"), (1, "1Gi")], ["j-1", "j-2"]),
+        ([(0.5, "9Gi"), (2, "1Gi"), (2, "1Gi")], ["j-1", "j-2"]),
+        ([(9, "1Gi"), (1, "9Gi"), (1, "1Gi")], []),
+    ],
+)
+def test_unequal_pods_need_room_for_any_that_reach_the_minimum(requests, expected):
+    """The rack has 4 CPUs and 8Gi, and the job needs two of its pods."""
+    group, *_ = job("j", minimum=2, network_topology=NetworkTopology(tier=1))
+    pods = [
+        make_pod(f"j-{at}").scheduler("volcano").in_group("j").requests(cpu=cpu, memory=memory).obj()
+        for at, (cpu, memory) in enumerate(requests)
+    ]
+    engine = cluster(conf("allocate", *TIERS), hypernode("a", 1, "n"), group, *pods)
+    assert bound(engine) == expected
 
 
 def test_a_running_job_grows_only_in_its_rack_and_follows_the_hypernode():
@@ -121,10 +144,10 @@ def test_a_replay_follows_the_hypernodes_of_its_trace(tmp_path):
 
 
 def test_hypernodes_belong_among_the_manifests_and_not_in_a_file_of_nodes():
-    cluster = str(ROOT / "examples/racks/cluster.yaml")
-    refused = gangsched("run", "--nodes", cluster, "-f", "-", stdin=json.dumps(vcjob(1)))
+    file = str(ROOT / "examples/racks/cluster.yaml")
+    refused = gangsched("run", "--nodes", file, "-f", "-", stdin=json.dumps(vcjob(1)))
     assert (refused.exit_code, "put it among the manifests" in refused.stderr) == (2, True)
-    assert gangsched("run", "-f", cluster, "-f", "-", stdin=json.dumps(vcjob(1))).exit_code == 0
+    assert gangsched("run", "-f", file, "-f", "-", stdin=json.dumps(vcjob(1))).exit_code == 0
 
 
 def test_a_train_job_has_the_topology_of_its_runtime():

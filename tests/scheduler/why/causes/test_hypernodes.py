@@ -7,11 +7,12 @@ import pytest
 import yaml
 from attrs import evolve
 
-from gangsched_framework.hypernodes import SubGroupPolicy
+from gangsched_framework.hypernodes import NetworkTopology, SubGroupPolicy
 from tests.scheduler.cli.command import gangsched
-from tests.scheduler.engine.volcano.cluster import job
+from tests.scheduler.engine.volcano.cluster import amounts, conf, job
 from tests.scheduler.engine.volcano.racks import (
     RACK,
+    TIERS,
     after,
     hypernode,
     pairs,
@@ -27,12 +28,7 @@ from tests.scheduler.engine.volcano.racks import (
         (vcjob(4, {"highestTierName": "rack"}), "the best, a, has free capacity for 3 of the 4 needed", "raise-tier"),
         (vcjob(5, RACK), "3 of the 5", "soften-topology"),
         (vcjob(4, partitions=pairs(2)), "subgroup w-1 must fit into one HyperNode of tier 1", "raise-tier"),
-        (vcjob(4, RACK, minAvailable=2), "wants free capacity for all of them", "raise-tier"),
-        (
-            vcjob(6, {"mode": "soft"}, minAvailable=2),
-            "the whole cluster has free capacity for 5 of 6",
-            "remove-topology",
-        ),
+        (vcjob(6, RACK, minAvailable=4), "3 of the 4 needed", "raise-tier"),
     ],
 )
 def test_the_answer_names_the_best_hypernode_and_its_remedies_work(submitted, words, remedy):
@@ -46,6 +42,27 @@ def test_the_answer_names_the_best_hypernode_and_its_remedies_work(submitted, wo
     engine.run()
     assert racks_of(engine)
     assert "HyperNode" in json.dumps(remedies["add-nodes"].document()["change"])
+
+
+@pytest.mark.parametrize(
+    ("fields", "words", "remedy"),
+    [
+        ({"min_resources": amounts(cpu=4)}, "wants free capacity for its minResources", "raise-tier"),
+        ({"min_resources": amounts(cpu=6)}, "wants free capacity for its minResources", "remove-topology"),
+        ({"min_task_member": {"master": 1}}, "3 of 4 pods, but not for those that it needs", "raise-tier"),
+    ],
+)
+def test_a_rack_may_hold_enough_pods_and_still_not_do(fields, words, remedy):
+    """Only the node b0, in a rack of its own, takes the master."""
+    group, master, *workers = job("j", 4, 2, "default", network_topology=NetworkTopology(tier=1), **fields)
+    spec = evolve(master.spec, node_selector={"volcano.sh/nodegroup-name": "b"})
+    master = evolve(master, spec=spec, labels={"volcano.sh/task-spec": "master"})
+    engine = after([*racks(a=3, b=1, c=1), group, master, *workers], config=conf("allocate", *TIERS))
+    answer = engine.why("j")
+    assert (answer.cause, words in answer.summary) == ("topology", True)
+    next(each for each in answer.remedies if each.kind == remedy).apply(engine)
+    engine.run()
+    assert racks_of(engine)
 
 
 def test_gangpreempt_is_offered_where_preempt_does_nothing():

@@ -105,16 +105,16 @@ def _not_eligible(session: Session, task: TaskInfo, *, is_untried: bool) -> Refu
     """Volcano's taskEligibleToPreempt: a nominated pod waits for its node unless a predicate now refuses it.
 
     After such a refusal, or if its queue is at its limit (``is_untried``), the pod may preempt again once no pod of
-    lower priority is terminating on that node. If no eviction could cure the refusal, as with a taint, it may preempt
-    at once.
+    lower priority is terminating on that node. If no eviction could cure the refusal, as with a taint, or if the node
+    is gone, it may preempt at once.
     """
     if task.pod.preemption_policy == "Never":
         return NEVER
     name = task.pod.status.nominated_node_name
-    if not name:
-        return None
     node = session.node(name)
-    if node is not None and (status := _NO_PRE_FILTERS if is_untried else _refusal_of(session, task, node)) is not None:
+    if node is None:
+        return None
+    if (status := _NO_PRE_FILTERS if is_untried else _refusal_of(session, task, node)) is not None:
         leaving = any(other.pod.deleting and other.pod.priority < task.pod.priority for other in session.tasks_on(node))
         if status.code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE or not leaving:
             return None

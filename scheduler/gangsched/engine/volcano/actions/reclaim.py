@@ -21,7 +21,7 @@ def reclaim(session: Session, search: Search) -> None:
 def _reclaim(session: Session, search: Search, statement: Statement, task: TaskInfo) -> Refusal | None:
     """Evict tasks of other queues for one task.
 
-    Unlike preempt, this neither scores nodes nor checks the predicates again after the evictions.
+    Unlike preempt, this does not score the nodes.
     """
     if task.pod.preemption_policy == "Never":
         return NEVER
@@ -30,7 +30,7 @@ def _reclaim(session: Session, search: Search, statement: Statement, task: TaskI
         return refusal
 
     def fits(node: NodeInfo) -> bool:
-        return task.fits(node.future_idle)
+        return task.fits(node.future_idle) and session.predicate(task, node) is None
 
     for node in search.reclaim_nodes(task):
         candidates = [

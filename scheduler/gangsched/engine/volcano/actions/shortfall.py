@@ -10,8 +10,6 @@ from gangsched_framework.volcano import HyperNodeInfo, JobInfo, Refusal, Session
 from gangsched_framework.volcano.reasons import Shortfall
 from gangsched_framework.volcano.topology import TOP
 
-_ELASTIC = "Volcano starts a gang with a networkTopology only where all its pending pods fit, not only its minimum"
-
 
 class _Anywhere(HyperNodeTrials):
     """Ignores the subgroups' network topologies."""
@@ -55,16 +53,13 @@ def explain_failure(session: Session, search: Search, job: JobInfo, sheet: SubJo
             elif session.explaining:
                 also = measured()
     if also is not None and also.tier < top.tier and also.fits < also.needed:
-        session.changed[job].topology_limit = _message(job, also)
+        session.changed[job].topology_limit = _message(session, job, also)
     if shortfall is None:
         works(anywhere)  # this time the refusals of queue and nodes are recorded
         return
     session.changed[job].shortfall = shortfall
     plugin = session.callbacks["hypernode_gradients"][0][0]
-    session.refuse(job, Refusal("NetworkTopology", _message(job, shortfall), plugin=plugin))
-    if shortfall.needed <= shortfall.fits < shortfall.pending and (shortfall.sub_job or not job.group.sub_groups):
-        fix = "allow a higher tier" if shortfall.tier < top.tier else "remove the networkTopology"
-        session.warn(job, "elastic topology", f"{_ELASTIC}; lower the replicas or {fix}")
+    session.refuse(job, Refusal("NetworkTopology", _message(session, job, shortfall), plugin=plugin))
 
 
 def _measure(session: Session, search: Search, of: JobInfo | SubJobInfo, tasks: list[TaskInfo]) -> Shortfall:
@@ -86,7 +81,7 @@ def _measure(session: Session, search: Search, of: JobInfo | SubJobInfo, tasks: 
     return Shortfall(name, policy, tier, best, max(most, 0), still_needed(of), len(tasks))
 
 
-def _message(job: JobInfo, short: Shortfall) -> str:
+def _message(session: Session, job: JobInfo, short: Shortfall) -> str:
     who = f"subgroup {short.sub_job}" if short.sub_job else "the job"
     rule = f"{who} must fit into one HyperNode of tier {short.tier} or lower"
     if short.hypernode == TOP:
@@ -101,5 +96,16 @@ def _message(job: JobInfo, short: Shortfall) -> str:
         return f"{text} the {short.needed} needed{beside}"
     if job.group.sub_groups and not short.sub_job:
         return f"{text} {short.pending} pods, but not for the subgroups that it needs"
-    wanted = "all of them" if short.fits < short.pending else "its minResources and its gated pods"
-    return f"{text} {short.pending} pods, and Volcano wants free capacity for {wanted}"
+    if not _has_min_resources(session, job, short.hypernode):
+        return f"{text} {short.pending} pods, and Volcano wants free capacity for its minResources"
+    return f"{text} {short.pending} pods, but not for those that it needs"
+
+
+def _has_min_resources(session: Session, job: JobInfo, name: str) -> bool:
+    """Whether the free capacity of the HyperNode ``name`` covers the job's minResources."""
+    topology = session.topology
+    rows = [row for each in topology.hypernodes if each.name == name for row in topology.rows(each)]
+    for resource, amount in enumerate(job.min_resources or ()):
+        if amount > max(0, sum(session.nodes[row].future_idle[resource] for row in rows)):
+            return False
+    return True
