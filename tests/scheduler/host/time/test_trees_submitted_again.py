@@ -1,0 +1,57 @@
+"""One request with the root of an ended job, and enough pods for its minimum, begins a new job."""
+
+import pytest
+
+from gangsched import Recorder, to_manifest
+from tests.scheduler.host.time.trees import cluster, composite, gang, running
+
+
+def tree(minimum=2, names="ab"):
+    return [composite("t", minimum), *(obj for name in names for obj in gang(name, "10m", parent="t"))]
+
+
+def lives(*requests, every=60):
+    """Apply one request in each period of so many minutes. Return when each job was created and finished."""
+    engine = cluster(2)
+    recorder = Recorder(engine)
+    for number, request in enumerate(requests):
+        engine.run_until(f"{number * every}m", lambda request=request: engine.apply(request))
+    engine.run()
+    return [(job["created"] / 60, job["finished"] / 60) for job in recorder.result().whole_jobs]
+
+
+@pytest.mark.parametrize("as_manifests", [False, True])
+@pytest.mark.parametrize("submission", [tree(), gang("g", pods=2, pod_duration="10m")], ids=["tree", "gang"])
+def test_each_submission_is_a_job(submission, as_manifests):
+    request = [to_manifest(obj) for obj in submission] if as_manifests else submission
+    assert lives(request, request) == [(0, 10), (60, 70)]
+
+
+def test_a_submission_in_the_instant_of_the_end_is_a_job():
+    assert lives(tree(), tree(), every=10) == [(0, 10), (10, 20)]
+
+
+def test_the_ended_children_do_not_count_for_the_new_job():
+    engine = cluster(2, tree())
+    engine.run_until("1h")
+    engine.apply(gang("other"))
+    engine.run_until("61m")
+    engine.apply(tree(names="cd"))
+    assert running(engine, "62m") == {"other": 1}
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        pytest.param(tree(), tree(names="cd")[1:], id="without the root"),
+        pytest.param(tree(), tree(names="c"), id="too few pods"),
+        pytest.param(tree(1, "a"), tree(1, "c"), id="a minimum of one"),
+        pytest.param([*tree(), gang("z", "10m", parent="t")[0]], tree(names="cd"), id="a declared stage"),
+    ],
+)
+def test_a_later_stage_joins_the_old_job(first, second):
+    assert lives(first, second) == [(0, 70)]
+
+
+def test_a_request_that_has_pods_for_an_old_group_joins_the_old_job():
+    assert lives(tree(), [*tree(names="cd"), gang("a")[1]]) == [(0, 80)]
