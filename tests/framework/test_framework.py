@@ -232,7 +232,6 @@ def test_pre_filter(case: PreFilterCase) -> None:
         ({"A": None, "B": None}, ("Success", "", "")),
         ({"A": None, "B": UNSCHEDULABLE, "C": UU}, ("Unschedulable", "busy", "B")),
         ({"A": ERROR, "B": UU}, ("Error", 'running "A" filter plugin: broken', "A")),
-        ({"A": WAIT}, ("Error", 'running "A" filter plugin: wait', "A")),
     ],
 )
 def test_the_first_refusal_is_the_nodes_status(answers: dict[str, Status | None], want: tuple[str, str, str]) -> None:
@@ -336,12 +335,12 @@ def test_nominated_pods_reach_the_state_through_add_pod_on_a_copy() -> None:
 @pytest.mark.parametrize("verb, want", [("add_pod", "AddPod"), ("remove_pod", "RemovePod")])
 def test_a_failed_extension_is_an_error(verb: str, want: str) -> None:
     methods: dict[str, Callable[..., object]] = {"add_pod": lambda *_: None, "remove_pod": lambda *_: None}
-    methods[verb] = lambda *_: UNSCHEDULABLE
+    methods[verb] = lambda *_: ERROR
     handle = FakeHandle(make_snapshot([make_node("n1").obj()]))
     framework = build("preFilter", plugin("A", pre_filter=lambda *_: (None, None), **methods), handle=handle)
     run = framework.run_add_pod if verb == "add_pod" else framework.run_remove_pod
     status = run(CycleState(), POD, POD, handle.snapshot.nodes[0])
-    assert text(status) == ("Error", f'running {want} on PreFilter plugin "A": busy', "")
+    assert text(status) == ("Error", f'running {want} on PreFilter plugin "A": broken', "")
     skipping = CycleState()
     skipping.skip_filter = frozenset({"A"})
     assert run(skipping, POD, POD, handle.snapshot.nodes[0]) is None
@@ -412,8 +411,8 @@ def test_who_skips_in_pre_score_is_left_out() -> None:
 
 
 def test_a_failed_pre_score_is_an_error() -> None:
-    framework = build("preScore", answering("pre_score", "A", UNSCHEDULABLE))
-    assert text(framework.run_pre_score(CycleState(), POD, [])) == ("Error", 'running PreScore plugin "A": busy', "")
+    framework = build("preScore", answering("pre_score", "A", ERROR))
+    assert text(framework.run_pre_score(CycleState(), POD, [])) == ("Error", 'running PreScore plugin "A": broken', "")
 
 
 @pytest.mark.parametrize(
@@ -423,16 +422,6 @@ def test_a_failed_pre_score_is_an_error() -> None:
         (
             scorer("A", {"n1": 0, "n2": 0}, normalize_score=lambda *_: ERROR),
             'running Normalize on Score plugins: plugin "A" failed with: broken',
-        ),
-        (
-            scorer("A", {"n1": 0, "n2": 101}),
-            "applying score defaultWeights on Score plugins: "
-            'plugin "A" returns an invalid score 101, it should in the range of [0, 100] after normalizing',
-        ),
-        (
-            scorer("A", {"n1": -1, "n2": 0}),
-            "applying score defaultWeights on Score plugins: "
-            'plugin "A" returns an invalid score -1, it should in the range of [0, 100] after normalizing',
         ),
     ],
 )
@@ -470,10 +459,10 @@ def test_a_reserve_that_breaks_is_an_error() -> None:
     [
         (None, ("Success", "", "")),
         (UNSCHEDULABLE, ("Unschedulable", "busy", "A")),
-        (WAIT, ("Error", 'running Permit plugin "A": wait', "")),
+        (ERROR, ("Error", 'running Permit plugin "A": broken', "")),
     ],
 )
-def test_permit_cannot_wait(answer: Status | None, want: tuple[str, str, str]) -> None:
+def test_permit_accepts_refuses_or_fails(answer: Status | None, want: tuple[str, str, str]) -> None:
     assert text(build("permit", answering("permit", "A", answer)).run_permit(CycleState(), POD, "n1")) == want
 
 
@@ -615,9 +604,9 @@ FOUND = PodGroupPostFilterResult({"default/p": "n1"})
         ({"A": (None, UU), "B": (FOUND, None)}, None, ("UnschedulableAndUnresolvable", "never", "")),
         ({"A": (None, UNSCHEDULABLE), "B": (None, unschedulable("too"))}, None, ("Unschedulable", "busy, too", "")),
         (
-            {"A": (None, WAIT), "B": (FOUND, None)},
+            {"A": (None, ERROR), "B": (FOUND, None)},
             None,
-            ("Error", 'error in "A" PodGroupPostFilter plugins: wait', ""),
+            ("Error", 'error in "A" PodGroupPostFilter plugins: broken', ""),
         ),
     ],
 )

@@ -79,7 +79,7 @@ class Undeclared(Plugin):
 
     def score(self, state, pod, node):
         roll = dice(pod.name, node.name, state.read("first")) % 300
-        return {0: error("broken"), 1: 101}.get(roll, roll % 20)
+        return error("broken") if roll < 2 else roll % 20
 
 
 class Ledger(Plugin):

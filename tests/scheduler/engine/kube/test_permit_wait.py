@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 from attrs import evolve
 
-from gangsched import Engine, GangschedError, replay_trace
+from gangsched import Engine, GangschedError, PluginError, replay_trace
 from gangsched_framework.api import (
     Action,
     ClusterEvent,
@@ -297,12 +297,13 @@ def test_a_bad_timeout_is_refused(answer, words):
         answer()
 
 
-def test_a_wait_without_a_timeout_is_an_error_that_says_what_to_return():
+def test_a_wait_without_a_timeout_stops_the_run_and_says_what_to_return():
     class Bare:
         def permit(self, state, pod, node_name):
             return Status(Code.WAIT)
 
-    assert "return wait(timedelta" in condition(cluster(make_pod("p").obj(), plugins=(Bare,)))[1]
+    with pytest.raises(PluginError, match=r"plugin Bare: .* return wait\(timedelta"):
+        cluster(make_pod("p").obj(), plugins=(Bare,))
 
 
 def test_a_host_that_cannot_wait_gets_an_error_also_in_a_fork():

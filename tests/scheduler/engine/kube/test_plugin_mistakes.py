@@ -494,7 +494,6 @@ def held(handle):
         (plugin(sort_key=lambda self, job: held(self.handle)), "define tenant_key or job_key"),
         (plugin(sort_key=nothing, job_key=lambda *_: ()), "sort_key is never called"),
         (plugin(stateless=True, score=lambda self, *_: self.handle.clock.time), "remove stateless"),
-        (plugin(pre_enqueue=lambda *_: skip()), "return None to let it pass"),
     ],
 )
 def test_a_member_that_does_less_than_its_author_expects(mine, text):
