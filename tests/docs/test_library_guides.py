@@ -1,6 +1,7 @@
 """The guides on event traces, on an operator's tests and on tuning a policy work as printed, in an empty folder."""
 
 import runpy
+import shutil
 import sys
 from pathlib import Path
 
@@ -10,7 +11,7 @@ from prometheus_client import REGISTRY
 
 from gangsched import Engine, replay_trace
 from gangsched_framework.testing import make_node, make_pod
-from tests.docs.pages import assert_shown, blocks, follow
+from tests.docs.pages import ROOT, assert_shown, blocks, follow
 
 GENERATOR = "docs/guides/replay.md#generate-a-trace-and-save-it"
 EVENTS = "docs/guides/replay.md#replay-an-event-trace"
@@ -24,6 +25,7 @@ def in_empty_folder(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
     yield
     sys.modules.pop("trainer", None)
+    sys.modules.pop("run_after", None)
 
 
 def test_an_event_trace_is_written_replayed_and_read(capsys):
@@ -36,6 +38,26 @@ def test_an_event_trace_is_written_replayed_and_read(capsys):
     for block in blocks(EVENTS, "python"):
         exec(block, names)
     assert capsys.readouterr().out == blocks(EVENTS, "text")[0]
+
+
+@pytest.mark.parametrize(
+    "recipes",
+    [["drive-an-engine-from-simpy"], ["hear-of-a-jobs-end", "let-jobs-wait-for-other-jobs"]],
+    ids=["simpy", "ends"],
+)
+def test_a_recipe_prints_what_it_shows(recipes, capsys):
+    shutil.copy(ROOT / "examples/run_after.py", ".")
+    names = {}
+    for recipe in recipes:
+        section = f"docs/guides/engine-recipes.md#{recipe}"
+        (program,) = blocks(section, "python")
+        exec(program, names)
+        assert [capsys.readouterr().out] == blocks(section, "text")
+
+
+def test_the_page_on_controllers_shows_the_example_file():
+    (shown,) = blocks("docs/reference/controllers.md#an-example", "python")
+    assert (ROOT / "examples/run_after.py").read_text(encoding="utf-8").endswith(shown)
 
 
 def run_operators_test(name):

@@ -13,7 +13,7 @@ from gangsched.controllers import Controller
 from gangsched_framework import registry
 from gangsched_framework.durations import DURATION, SECOND
 from gangsched_framework.objects import Pod
-from gangsched_framework.testing import make_node, make_pod, make_pod_group
+from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group
 from tests.kueue_manifests import node
 from tests.pool_manifests import job
 from tests.scheduler.cli.command import gangsched
@@ -42,6 +42,39 @@ def test_a_job_waits_for_all_completions_of_another():
     engine = engine_with(RUN_AFTER, *chain(), finish_by_duration=True)
     engine.run()
     assert engine.now == 250 * SECOND
+
+
+def timed(builder, seconds):
+    return builder.annotation("gangsched.dev/duration", f"{seconds}s").obj()
+
+
+def tree_of_two_clocks():
+    """Its children end after 30 and 100 seconds."""
+    objects = [make_composite_pod_group("a").min_group_count(1).obj()]
+    objects.append(make_composite_pod_group("middle").parent("a").min_group_count(2).obj())
+    for name, seconds in (("short", 30), ("long", 100)):
+        objects.append(timed(make_pod_group(name).parent("middle").min_count(1), seconds))
+        objects.append(make_pod(f"{name}-0").in_group(name).obj())
+    return objects
+
+
+FIRST_JOBS = {
+    "pod/default/a": [timed(make_pod("a"), 100)],
+    "podgroup/default/a": [timed(make_pod_group("a").min_count(1), 100), make_pod("a-0").in_group("a").obj()],
+    "compositepodgroup/default/a": tree_of_two_clocks(),
+}
+
+
+@pytest.mark.parametrize("first", FIRST_JOBS)
+def test_a_gang_waits_for_a_pod_a_gang_or_a_whole_tree(first, tmp_path):
+    member = make_pod("b-0").in_group("b").annotation("example.com/after", first).obj()
+    second = [timed(make_pod_group("b").min_count(1), 50), member]
+    engine = engine_with(RUN_AFTER, FIRST_JOBS[first], second, finish_by_duration=True)
+    engine.run_until("60s")
+    engine.save(tmp_path / "saved")
+    for each in (engine, Engine.load(tmp_path / "saved", plugins=[RUN_AFTER])):
+        each.run()
+        assert each.now == 150 * SECOND
 
 
 def test_finish_counts_as_success_and_why_names_the_controller():
