@@ -31,7 +31,7 @@ def tree_of_the_tutorial(tmp_path, monkeypatch):
 @pytest.mark.usefixtures("tree_of_the_tutorial")
 def test_drf_takes_nothing_back_from_a_tree_that_ran_first():
     start, share, *_ = blocks("docs/tutorial.md", "python")
-    printed = Prompt().paste(start + share.replace("engine.advance", "reports = engine.run(); engine.advance"))
+    printed = Prompt().paste(start + share.replace(", speech)", "); reports = engine.run(); engine.apply(speech)"))
     assert printed.endswith("drf: study 5, speech 1\n")
 
 
