@@ -139,7 +139,7 @@ def test_deleting_and_adding_a_volcano_job_asks_about_its_next_run(delete, runs_
 
 
 def test_the_configuration_for_drf_without_priorities_serves_a_queue_by_arrival():
-    steps = (Path(__file__).parents[2] / "UPGRADING.md").read_text(encoding="utf-8")
+    steps = (Path(__file__).parents[2] / "docs/upgrading-from-1.md").read_text(encoding="utf-8")
     section = steps.partition("### DRF without priorities")[2]
     config = yaml.safe_load(section.split("```")[1].removeprefix("yaml"))
     priorities = {"running": 0, "ordinary": 0, "urgent": 9}
