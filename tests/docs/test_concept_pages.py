@@ -17,7 +17,7 @@ def empty_folder(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     "page",
     [
-        pytest.param("concepts", marks=pytest.mark.slow),
+        pytest.param("guides/schedulers", marks=pytest.mark.slow),
         "reference/policies",
         "reference/reclaim",
         "reference/configuration",
@@ -42,7 +42,7 @@ def test_the_transcripts_of_a_page(page):
 )
 def test_the_story_of_each_scheduler(policy, starts):
     """The page says which job starts next, which its transcript does not show."""
-    page = (ROOT / "docs/concepts.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/guides/schedulers.md").read_text(encoding="utf-8")
     Path("jobs.csv").write_text(page.split("```csv\n")[1].split("```")[0], encoding="utf-8")
 
     played = replay_trace("jobs.csv", "2x8gpu", policy=policy, quiet=True)
