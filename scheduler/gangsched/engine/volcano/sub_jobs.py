@@ -24,10 +24,10 @@ def split(job: JobInfo) -> None:
 def _sub_job_of(task: TaskInfo, found: dict[str, SubJobInfo]) -> SubJobInfo:
     job, group = task.job, task.job.group
     for policy in group.sub_groups:
-        if values := policy.values_of(task.pod.labels):
-            name = "-".join((policy.name, *values))
+        if (values := policy.values_of(task.pod.labels)) is not None:
+            name = policy.sub_group_name(values)
             if name not in found:
-                index = int(values[0]) if is_integer(values[0]) else 0
+                index = int(values[0]) if values and is_integer(values[0]) else 0
                 found[name] = SubJobInfo(job, name, policy.name, policy.size, policy.network_topology, index)
             return found[name]
     if "" not in found:

@@ -136,13 +136,10 @@ def read_sub_groups(context: Context, spec: Raw) -> tuple[SubGroupPolicy, ...]:
         if context.strict and not context.from_server:
             at_least(raw, "subGroupSize", 1)
             at_least(raw, "minSubGroups", 0)
-        if not keys:
-            text = "spec.subGroupPolicy: Volcano forms no subgroup without matchLabelKeys; name a label of the pods"
-            context.warn_per_object("subGroupPolicy keys", text)
         valid = _valid(context, partial(part, raw, "labelSelector", validate_label_selector), "it forms no subgroup")
         return SubGroupPolicy(
             raw.get("name") or "",
-            keys if valid else (),
+            keys if valid else ("",),  # no pod has a label without a name
             raw.get("subGroupSize") or 1,
             raw.get("minSubGroups") or 0,
             part(raw, "labelSelector", label_selector),

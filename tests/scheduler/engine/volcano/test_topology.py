@@ -68,6 +68,34 @@ def test_unequal_pods_need_room_for_any_that_reach_the_minimum(requests, expecte
     assert bound(engine) == expected
 
 
+def with_policy(size, **policy):
+    """A PodGroup from a server, with two pods of each of two roles. It needs one subgroup of ``size`` pods."""
+    policies = [{"name": "p", "subGroupSize": size, "minSubGroups": 1, "networkTopology": RACK, **policy}]
+    spec = {"minMember": 2, "subGroupPolicy": policies}
+    group = manifest("scheduling.volcano.sh/v1beta1", "PodGroup", "j", spec=spec)
+    group["metadata"] |= {"uid": "1", "resourceVersion": "1"}
+    pods = [manifest("v1", "Pod", f"j-{at}", spec={**POD, "schedulerName": "volcano"}) for at in range(4)]
+    for pod, role in zip(pods, "xxyy", strict=True):
+        pod["metadata"] |= {"labels": {"role": role}, "annotations": {"scheduling.k8s.io/group-name": "j"}}
+    return [group, *pods]
+
+
+@pytest.mark.parametrize(
+    ("submitted", "expected", "why"),
+    [
+        (with_policy(2, labelSelector={"matchLabels": {"role": "y"}}), "acbb", ""),
+        (with_policy(3, labelSelector={"matchLabels": {"role": "y"}}), "", "needs 1 subgroup of 3 pods and has 0"),
+        (with_policy(2), "bb", ""),
+        (with_policy(4), "", "subgroup p must fit into one HyperNode"),
+        (with_policy(2, labelSelector={"matchExpressions": [{"key": "k", "operator": "Is"}]}), "", "and has 0"),
+    ],
+)
+def test_without_label_keys_the_selected_pods_form_one_subgroup(submitted, expected, why):
+    engine = after([*racks(a=1, b=2, c=1), *submitted])
+    assert racks_of(engine) == expected
+    assert not why or why in engine.why("j").summary
+
+
 def test_a_running_job_grows_only_in_its_rack_and_follows_the_hypernode():
     engine = after([*racks(a=2, b=3), vcjob(2, RACK)], [vcjob(3, RACK, minAvailable=2)])
     assert racks_of(engine) == "aa"
