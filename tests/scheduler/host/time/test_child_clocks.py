@@ -31,6 +31,27 @@ def test_a_service_outlives_its_download_and_replaces_a_pod(policy):
         assert each.warnings == []
 
 
+@pytest.mark.parametrize("duration", ["", "5m"])
+def test_a_childs_estimate_changes_no_quorum(duration):
+    engine = Engine(policy="fifo", finish_by_duration=False)
+    engine.apply(nodes(2), service_with_download(duration=duration))
+    engine.run_until("6m")
+    engine.finish("download-0")
+    engine.evict("serve-0")
+    assert not running(engine, "10m")
+
+
+def test_an_ended_child_counts_with_a_pod_that_succeeded_earlier_and_under_another_configuration():
+    download = gang("download", "5m", 2, parent="t")
+    engine = cluster(3, composite("t", 2), download, gang("serve", parent="t"))
+    engine.run_until("1m")
+    engine.finish("download-0")
+    assert running(engine, "6m") == {"serve": 1}
+    engine.reconfigure(Engine(policy="drf").config)
+    engine.evict("serve-0")
+    assert running(engine, "10m") == {"serve": 1}
+
+
 def test_a_finished_child_passes_the_checks_and_the_topology_of_its_tree():
     root = make_composite_pod_group("t").min_group_count(2).topology("rack").obj()
     download = make_pod_group("download").min_count(2).parent("t").topology("rack").annotation(DURATION, "5m").obj()
