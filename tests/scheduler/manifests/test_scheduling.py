@@ -122,6 +122,8 @@ REFUSED = {
     "the same priorityClassName": [lws({}, leaderTemplate=template(priorityClassName="system-node-critical"))],
     "remove schedulingGroup": [lws({}, leaderTemplate=template(schedulingGroup={"podGroupName": "g"}))],
     "at most 3, the replicas": [deployment(replicas=3, scheduling=of_at_least(4), **RECREATE)],
+    "strategy.type: found the default, RollingUpdate, but expected Recreate": [deployment(replicas=0, scheduling=GANG)],
+    "found RollingUpdate, but expected Recreate": [deployment(scheduling=GANG, strategy={"type": "RollingUpdate"})],
     "neither a podGroupPolicy": [runtime("node", scheduling={}, podGroupPolicy={"volcano": {}}), train_job()],
     "one group, and replicatedJobs": trainer({**GANG, "replicatedJobs": [entry("node", "init")]}),
     "one group, and job": trainer({"replicatedJobs": [entry("node", job={}, **RACK), entry("init")]}),
@@ -148,7 +150,6 @@ WARNED = {
     'has 0 templates "x"': [workload(), marked(job(), annotations=NAMES | dict.fromkeys(only("template-name"), "x"))],
     "selects no template without": [workload(), marked(job(), annotations=only("template-name"))],
     "workload-name is not modelled": [marked(lws(None), annotations=only("workload-name"))],
-    "a gang needs Recreate": [deployment(scheduling=GANG)],
     "Trainer 2.4 refuses": trainer({"replicatedJobs": [entry("node", job={}), entry("init")]}, node={"replicas": 3}),
 }
 

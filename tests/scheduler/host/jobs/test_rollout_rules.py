@@ -131,6 +131,21 @@ def test_a_stateful_set_replaces_from_the_top(written, limits, stopped):
     assert by_name(engine) == ["v1"] * (4 - stopped) + ["v2 waits"] * stopped
 
 
+@pytest.mark.parametrize("written", [stateful_set, parallel_set])
+def test_recreate_ends_all_pods_of_a_stateful_set_even_if_they_wait(written):
+    recreate = {"updateStrategy": {"type": "Recreate"}}
+    engine = then(ran(*nodes(3), written("v1")), written("v2", **recreate, **TOO_LARGE))
+    assert counts(engine) == {"v2 waits": 3}
+    assert (counts(then(engine, written("v3", **recreate))), engine.warnings) == ({"v3": 3}, [])
+
+
+@pytest.mark.parametrize(("strategy", "deletes_pods"), [("RollingUpdate", True), ("Recreate", False)])
+def test_a_remedy_deletes_only_the_pending_pods_that_a_stateful_set_keeps(strategy, deletes_pods):
+    written = stateful_set("v1", 1, updateStrategy={"type": strategy}, pod_spec={"nodeSelector": {"pool": "none"}})
+    answer = ran(*nodes(1), written).why("statefulset/web").text()
+    assert ("kubectl patch" in answer, "kubectl delete pod" in answer) == (True, deletes_pods)
+
+
 def test_a_stateful_set_moves_as_its_nodes_come():
     engine = then(ran(*nodes(3), stateful_set("v1")), stateful_set("v2", **TOO_LARGE))
     assert by_name(then(engine, node("large", 9))) == ["v1", "v2 waits", "v2"]

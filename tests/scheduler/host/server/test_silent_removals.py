@@ -74,6 +74,19 @@ def test_recreate_replaces_an_evicted_pod_of_the_same_template():
     assert working(at(just_silent(app("Deployment", "j", **RECREATE)), 1000)) == ["b"]
 
 
+@pytest.mark.parametrize(
+    ("strategy", "cpu", "nodes"), [("Recreate", 2, []), ("Recreate", 1, ["b"]), ("OnDelete", 2, ["b"])]
+)
+def test_under_recreate_each_pod_of_a_new_template_waits_for_every_old_one(strategy, cpu, nodes):
+    def database(cpu, replicas):
+        spec = {"replicas": replicas, "podManagementPolicy": "Parallel", "updateStrategy": {"type": strategy}}
+        return app("StatefulSet", "j", template(cpu=cpu), **spec)
+
+    engine = at(just_silent(database(1, 1)), 1000)
+    assert working(then(engine, database(cpu, 2))) == nodes
+    assert "b" in working(then(engine, node("a", "Unknown", taints=[OUT_OF_SERVICE])))
+
+
 def test_a_new_workload_of_the_same_name_waits_for_nothing():
     engine = updated("Deployment", **RECREATE)
     engine.delete("deployment/j")
