@@ -208,3 +208,14 @@ def test_rounding_goes_away_from_zero(amount: int, unit: int) -> None:
 
 def test_rounding_up_to_milli() -> None:
     assert [round_up_to_milli(n) for n in (0, 1, 10**6, 10**6 + 1)] == [0, 10**6, 10**6, 2 * 10**6]
+
+
+@pytest.mark.parametrize("suffix", ["", "m", "k", "M", "Ki", "Mi", "Gi"])
+def test_a_usual_amount_is_read_as_any_quantity_is(suffix: str) -> None:
+    for number in ("0", "007", "1500", "999999"):
+        assert parse_amount(number + suffix, "cpu") == parse_quantity(number + suffix).nano
+
+
+def test_seven_digits_may_be_too_many_millicores() -> None:
+    with pytest.raises(ValueError, match="must not exceed"):
+        parse_amount("9999999Gi", "cpu")
