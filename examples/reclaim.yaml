@@ -15,7 +15,7 @@ kind: Queue
 metadata: {name: research}
 spec: {weight: 1}
 ---
-apiVersion: scheduling.k8s.io/v1alpha3
+apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata:
   name: chat

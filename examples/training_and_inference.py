@@ -51,7 +51,7 @@ def cluster():
 
 def composite(name, minimum, **spec):
     spec["schedulingPolicy"] = {"gang": {"minGroupCount": minimum}}
-    return manifest("scheduling.k8s.io/v1alpha3", "CompositePodGroup", name, spec=spec)
+    return manifest("scheduling.k8s.io/v1beta1", "CompositePodGroup", name, spec=spec)
 
 
 def gang(name, pods, gpus, **spec):

@@ -1,6 +1,6 @@
 # The tree of the walk-through, but pg3 has one pod of the two it wants, so sub2 is not ready. The root needs one child
 # only, so the tree enters with all five pods; pg3 is refused before its first pod is tried.
-apiVersion: scheduling.k8s.io/v1alpha3
+apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata: {name: root}
 spec:
@@ -8,7 +8,7 @@ spec:
   schedulingPolicy:
     gang: {minGroupCount: 1}
 ---
-apiVersion: scheduling.k8s.io/v1alpha3
+apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata: {name: sub1}
 spec:
@@ -17,7 +17,7 @@ spec:
   schedulingPolicy:
     gang: {minGroupCount: 1}
 ---
-apiVersion: scheduling.k8s.io/v1alpha3
+apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata: {name: sub2}
 spec:

@@ -1,5 +1,5 @@
 # Two pairs of workers, each pair in one rack, for kube-scheduler.
-apiVersion: scheduling.k8s.io/v1alpha3
+apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata: {name: train}
 spec:

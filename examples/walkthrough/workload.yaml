@@ -1,6 +1,6 @@
 # root (one of its two children) with sub1 (its one leaf pg1) and sub2 (both leaves, pg2 and pg3);
 # every leaf wants both of its pods, every pod 2 CPU. sub1 fits; sub2 fails at its last leaf, so pg2 is taken back.
-apiVersion: scheduling.k8s.io/v1alpha3
+apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata: {name: root}
 spec:
@@ -8,7 +8,7 @@ spec:
   schedulingPolicy:
     gang: {minGroupCount: 1}
 ---
-apiVersion: scheduling.k8s.io/v1alpha3
+apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata: {name: sub1}
 spec:
@@ -17,7 +17,7 @@ spec:
   schedulingPolicy:
     gang: {minGroupCount: 1}
 ---
-apiVersion: scheduling.k8s.io/v1alpha3
+apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata: {name: sub2}
 spec:
