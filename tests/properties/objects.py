@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from random import Random
 from typing import Literal
 
@@ -266,6 +267,24 @@ def draw_group(
         disruption_mode=disruption,
         topology_key=some(rng, ("rack", "block", "")) if variety.has("racks") and one_in(rng, 2) else "",
     )
+
+
+def fitting_below(parent: Group | None, group: Group) -> Group:
+    """The group with the policy and the disruption mode that this parent requires of its children."""
+    if parent is not None and parent.gang and not group.gang:
+        group = evolve(group, minimum=1)
+    if parent is not None and parent.disruption_mode == "all":
+        group = evolve(group, disruption_mode="all")
+    return group
+
+
+def fitting_above(children: Sequence[Group], group: Group) -> Group:
+    """The group without a policy or a disruption mode that one of these children lacks."""
+    if not all(child.gang for child in children):
+        group = evolve(group, minimum=None)
+    if any(child.disruption_mode != "all" for child in children):
+        group = evolve(group, disruption_mode="single")
+    return group
 
 
 def draw_budget(rng: Random, namespace: str) -> PodDisruptionBudget:

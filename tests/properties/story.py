@@ -35,6 +35,8 @@ from tests.properties.objects import (
     draw_owner,
     draw_pod,
     draw_spec,
+    fitting_above,
+    fitting_below,
     one_in,
     some,
 )
@@ -146,6 +148,9 @@ class Story:
             parent = self._some_parent(rng, name)
         priority = self._tree_priority(namespace, name, parent)
         drawn = draw_group(rng, self.variety, (namespace, name), self._uid(name), parent, priority)
+        # Most trees must be valid, or their cycles would try no pod. A group that moves may still break a rule.
+        children = [each for each in self._groups() if each.parent_key == drawn.key]
+        drawn = fitting_below(self._group(namespace, parent), fitting_above(children, drawn))
         return evolve(drawn, creation_timestamp=self.core.now)
 
     def _tree_priority(self, namespace: str, name: str, parent: str = "") -> int | None:
@@ -209,7 +214,8 @@ class Story:
         root = self._draw_group(rng, namespace, free[0], parent="")
         objects: list[ClusterObject] = [root]
         for name in leaves:
-            objects.append(evolve(self._draw_group(rng, namespace, name, parent=root.name), priority=root.priority))
+            leaf = fitting_below(root, self._draw_group(rng, namespace, name, parent=root.name))
+            objects.append(evolve(leaf, priority=root.priority))
             taken = {obj.name for obj in objects if isinstance(obj, Pod)}
             pods = [pod for pod in self._draw_pods(rng, namespace, name, 9) if pod.name not in taken]
             objects += [evolve(pod, priority=root.effective_priority) for pod in pods[: rng.randrange(1, 4)]]

@@ -129,7 +129,8 @@ def job(draw, name, keys=("block", "rack", HOST), parent="", priority=0):
     has_launcher = is_leaf and draw.random() < 0.3
     minimum = size + has_launcher if draw.random() < 0.55 else draw.randint(1, size)
     if is_leaf:
-        group = make_pod_group(name).min_count(minimum) if draw.random() < 0.95 else make_pod_group(name)
+        basic = make_pod_group(name).min_count(1) if parent else make_pod_group(name)  # a gang has no basic child
+        group = make_pod_group(name).min_count(minimum) if draw.random() < 0.95 else basic
     else:
         group = make_composite_pod_group(name).min_group_count(minimum)
     if keys and draw.random() < 0.75:

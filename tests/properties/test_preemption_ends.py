@@ -40,16 +40,17 @@ def workload(rng: Random, number: int) -> list[ClusterObject]:
     if kind == 1:
         return _gang(rng, f"g{number}", "", priority)
     root = make_composite_pod_group(f"t{number}").min_group_count(rng.randrange(1, 3)).priority(priority)
-    root = root.disruption("all") if one_in(rng, 3) else root
-    children = [_gang(rng, f"t{number}-{i}", f"t{number}", priority) for i in range(2)]
+    is_whole = one_in(rng, 3)
+    root = root.disruption("all") if is_whole else root
+    children = [_gang(rng, f"t{number}-{i}", f"t{number}", priority, is_whole=is_whole) for i in range(2)]
     return [root.topology("rack").obj() if one_in(rng, 4) else root.obj(), *children[0], *children[1]]
 
 
-def _gang(rng: Random, name: str, parent: str, priority: int) -> list[ClusterObject]:
+def _gang(rng: Random, name: str, parent: str, priority: int, *, is_whole: bool = False) -> list[ClusterObject]:
     size = rng.randrange(1, 5)
     group = make_pod_group(name).min_count(rng.randrange(1, size + 1)).priority(priority)
     group = group.topology("rack") if one_in(rng, 3) else group
-    group = group.disruption("all") if one_in(rng, 3) else group
+    group = group.disruption("all") if one_in(rng, 3) or is_whole else group
     obj = evolve(group.obj(), parent_name=parent)
     return [obj, *(_pod(rng, f"{name}-{i}", name, priority) for i in range(size))]
 

@@ -7,9 +7,7 @@ import pytest
 import yaml
 
 from gangsched import Engine, to_manifest
-from gangsched.manifests.writing.refused_trees import refusals_of_cluster
 from gangsched_framework import testing
-from gangsched_framework.objects import Pod
 from gangsched_framework.testing import (
     make_composite_pod_group,
     make_node,
@@ -18,8 +16,6 @@ from gangsched_framework.testing import (
     make_pods,
     make_queue,
 )
-
-pytestmark = pytest.mark.filterwarnings("ignore:Kubernetes 1.38 would refuse")  # the trees are random
 
 SEEDS = range(24)
 POLICIES = ("fifo", "drf", "proportion", "hdrf", "volcano")
@@ -60,6 +56,7 @@ def pods(builder, dice, used, group=None):
     it = Sometimes(builder, dice, used)
     if group:
         it.in_group(group).priority(group.effective_priority)
+        it.chance(bool(group.preemption_policy)).preemption_policy("Never")
     else:
         it.chance(0.5).in_queue(dice.choice("xy")).priority(dice.randrange(3))
     if dice.random() < 0.1:
@@ -80,20 +77,24 @@ def pods(builder, dice, used, group=None):
         it.chance(0.4).started(-dice.randrange(9) * SECOND).allocated(cpu=2).terminating()
         it.phase(dice.choice(["Running", "Succeeded"]))
     else:
-        it.chance(0.1).gate("example.com/wait").scheduler("other").nominated("n1").preemption_policy("Never")
+        it.chance(0.1).gate("example.com/wait").scheduler("other").nominated("n1")
+        it.chance(0 if group else 0.1).preemption_policy("Never")
     return it.obj()
 
 
 def group(builder, dice, used, parent=None):
+    """A group that agrees with its parent. A manifest must state ``Never`` on the whole tree, or not at all."""
     it = Sometimes(builder, dice, used)
     if parent:
         it.parent(parent).priority(parent.effective_priority)
+        it.chance(bool(parent.preemption_policy)).preemption_policy("Never")
     else:
-        it.chance(0.7).in_queue(dice.choice("xy")).priority(dice.randrange(3))
-    if dice.random() < 0.8:
+        it.chance(0.7).in_queue(dice.choice("xy")).priority(dice.randrange(3)).chance(0.3).preemption_policy("Never")
+    if dice.random() < 0.8 or (parent and parent.gang):
         minimum = "min_count" if isinstance(builder, testing.PodGroupBuilder) else "min_group_count"
-        getattr(it.chance(1), minimum)(dice.choice([1, 1, 2])).chance(0.3).disruption("all")
-    it.chance(0.3).topology("rack").label("a", "b").annotation("c", "d").created(-SECOND).preemption_policy("Never")
+        getattr(it.chance(1), minimum)(dice.choice([1, 1, 2]))
+        it.chance(1 if parent and parent.disruption_mode == "all" else 0.3).disruption("all")
+    it.chance(0.3).topology("rack").label("a", "b").annotation("c", "d").created(-SECOND)
     return it.uid(f"group-{dice.getrandbits(40)}").condition("Seen", "True").obj()
 
 
@@ -117,16 +118,8 @@ def waves(seed, used):
         yield objects
 
 
-def release_for(seed):
-    """The manifest of a single PodGroup whose pods have an image gets a cluster's answer, which 1.38 may refuse."""
-    objects = (obj for wave in waves(seed, set()) for obj in wave)
-    single_groups_and_pods = [obj for obj in objects if isinstance(obj, Pod) or obj.name in ("a2", "b2")]
-    refusals = refusals_of_cluster(single_groups_and_pods)
-    return "1.37" if any("preemption policy" in each for each in refusals) else "1.38"
-
-
 def decisions(seed, convert):
-    engine, made = Engine(policy=POLICIES[seed % len(POLICIES)], emulated_version=release_for(seed)), []
+    engine, made = Engine(policy=POLICIES[seed % len(POLICIES)]), []
     for objects in waves(seed, set()):
         engine.apply(convert(objects))
         made += [repr(each) for report in engine.run() for each in report.decisions]

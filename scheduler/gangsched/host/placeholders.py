@@ -10,18 +10,13 @@ from attrs import evolve
 from gangsched.host.jobs.owners import belongs_to_node
 from gangsched.host.lifecycle import Lifecycle
 from gangsched.host.node_taints import tolerates_silent_node
+from gangsched.manifests.reading.names import PLACEHOLDER_NAMESPACE
 from gangsched_framework.objects import Condition, EntityKey, Pod, PodSpec
 from gangsched_framework.policies import QUEUE_NAME
 
-_NAMESPACE = "gangsched.terminating"
-"""In the pod's own namespace, a placeholder would use its quota. A cluster returns that after the grace period.
-
-No cluster allows a dot in a namespace, so this one has no user's quota either.
-"""
-
 
 def is_placeholder(pod: Pod) -> bool:
-    return pod.namespace == _NAMESPACE and pod.uid.endswith(f"#{_NAMESPACE}")
+    return pod.namespace == PLACEHOLDER_NAMESPACE and pod.uid.endswith(f"#{PLACEHOLDER_NAMESPACE}")
 
 
 class Placeholders:
@@ -63,14 +58,14 @@ class Placeholders:
 
     def _placeholder_for(self, old: Pod) -> Pod | None:
         """Return None if ``old`` has one already, as a victim does whose job restarts in its grace period."""
-        name, uid = f"{old.namespace}.{old.name}", f"{old.uid}#{old.node_name}#{_NAMESPACE}"
-        while namesake := self.unlisted.get(f"{_NAMESPACE}/{name}") or self._core.pod(f"{_NAMESPACE}/{name}"):
+        name, uid = f"{old.namespace}.{old.name}", f"{old.uid}#{old.node_name}#{PLACEHOLDER_NAMESPACE}"
+        while namesake := self.unlisted.get(key := f"{PLACEHOLDER_NAMESPACE}/{name}") or self._core.pod(key):
             if namesake.uid == uid:
                 return None
             name += ".next"
         lifecycle, spec = self._lifecycle, old.spec
         placeholder = Pod(
-            namespace=_NAMESPACE,
+            namespace=PLACEHOLDER_NAMESPACE,
             name=name,
             uid=uid,
             spec=PodSpec(

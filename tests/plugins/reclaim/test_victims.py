@@ -69,8 +69,8 @@ def test_a_gang_keeps_its_minimum_or_goes_whole(minimum, mode, evictions):
 
 
 def test_the_mode_all_of_a_parent_covers_its_optional_children():
-    tree = replicas("serve", "a", 2)
-    first = [*TWO_QUEUES, evolve(tree[0], disruption_mode="all"), *tree[1:], *gang("other", "a", 4, 4, priority=9)]
+    tree = with_groups(replicas("serve", "a", 2), disruption_mode="all")
+    first = [*TWO_QUEUES, *tree, *gang("other", "a", 4, 4, priority=9)]
     assert victims(reclaim(first, gang("new", "b", 1, 1), policy="drf")[1]) == {"serve": 4}
 
 

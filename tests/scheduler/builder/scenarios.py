@@ -68,7 +68,8 @@ def random_rows(seed):
         tree = {"priority": pick([0, 5]), "stage": pick([1, 2])}
         rows.append(row("composite", root, minimum=pick([1, 2]), topology=pick(["", "zone"]), **tree))
         for leaf in (root + suffix for suffix in "123"):
-            shape = {"policy": pick(["gang", "gang", "basic"]), "minimum": pick([1, 2]), "topology": pick(["", "rack"])}
+            most = pick([2, 2, 1])
+            shape = {"minimum": min(most, pick([1, 2])), "topology": pick(["", "rack"])}
             timing = pick([{}, {}, {}, {"stage": 3}, {"during": "yes"}, {"until": 3}])
             rows.append(row("group", leaf, parent=root, **shape, **tree))
             rows.append(row("pods", leaf + "p", parent=leaf, count=pick([1, 2, 3]), cpu=pick([2, 3]), **tree | timing))

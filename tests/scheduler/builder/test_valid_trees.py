@@ -1,10 +1,14 @@
-"""The trees that the builder makes are valid, and its export names those that are not."""
+"""The trees that the builder makes are valid, and the page names the mend of those that are not."""
 
 import pytest
 
 from gangsched.builder.presets import PRESETS
 from tests.scheduler.builder.scenarios import ask, imported, preset, result, row
 from tests.scheduler.builder.trees import tree_with
+
+
+def cause_of(rows):
+    return ask("why", rows, name="compositepodgroup/default/job")["cause"]
 
 
 def after_joining(rows, newcomer):
@@ -33,9 +37,9 @@ def test_a_new_group_takes_what_its_tree_must_agree_on(tree):
         row("group", "new", parent=root["id"], minimum=2, **shared),
         row("pods", "p", parent="new", count=2, **shared),
     ]
-    assert "would refuse" in ask("export", rows)["note"]
+    assert cause_of(rows) == "invalid"
     rows = after_joining(rows, "new")
-    assert "would refuse" not in ask("export", rows)["note"]
+    assert cause_of(rows) == ("no-scheduler" if "schedulerName" in tree else None)
     if "schedulerName" not in tree:
         assert result(rows).keys() == {"default/w-0", "default/new-pod-0", "default/new-pod-1"}
 
@@ -60,19 +64,21 @@ def test_the_priority_of_a_class_is_shown_for_each_member():
 
 
 @pytest.mark.parametrize("each", PRESETS, ids=lambda each: each["title"])
-def test_a_cluster_would_accept_each_preset(each):
+def test_each_preset_is_valid_and_exported_with_its_result(each):
+    assert "invalid" not in {
+        ask("why", each["rows"], name=key)["cause"] for key in ask("cycle", each["rows"])["waiting"]
+    }
     assert "Warning" not in ask("export", each["rows"], view=each["view"])["note"]
 
 
-def test_a_basic_child_of_a_gang_starts_in_a_tree_of_forms_but_not_in_an_imported_one():
-    assert result(preset(pg1={"policy": "basic"})).keys() == {"default/pg1-pod-0", "default/pg1-pod-1"}
-    rows = [each | {"policy": "basic"} if each["kind"] == "group" else each for each in imported(tree_with())]
-    assert (result(rows), ask("why", rows, name="podgroup/default/workers")["cause"]) == ({}, "invalid")
-
-
-@pytest.mark.parametrize("view", ["cycle", "fairness"])
-def test_the_export_names_a_tree_that_a_cluster_would_refuse(view):
-    exported = ask("export", preset(pg1={"policy": "basic"}), view=view)
-    warning = "Warning: Kubernetes 1.38 would refuse compositepodgroup/default/root: gang parent"
-    assert warning in exported["note"]
-    assert exported["yaml"].splitlines()[1].startswith(f"# {warning}")
+@pytest.mark.parametrize(
+    "change", [{"policy": "basic"}, {"extra": "spec: {priority: 5}"}], ids=["a basic child", "another priority"]
+)
+def test_an_invalid_tree_of_forms_waits_until_its_remedy_is_applied(change):
+    rows = preset(pg1=change)
+    assert result(rows) == {}
+    answer = ask("why", rows, name="compositepodgroup/default/root")
+    assert answer["cause"] == "invalid"
+    assert answer["details"][0].startswith("To mend it, ")
+    (remedy,) = answer["remedies"]
+    assert result(remedy["rows"]).keys() == {"default/pg1-pod-0", "default/pg1-pod-1"}

@@ -1,9 +1,7 @@
-"""Which trees Kubernetes 1.38 refuses, which built ones are spared, and how each route says so."""
-
-import json
-import warnings
+"""Which trees Kubernetes 1.38 refuses, whoever has made them, and how each route says so."""
 
 import pytest
+from attrs import evolve
 
 from gangsched import (
     Engine,
@@ -14,8 +12,7 @@ from gangsched import (
     replay_trace,
     to_manifest,
 )
-from gangsched.manifests.writing.refused_trees import refusals_of_cluster
-from gangsched_framework.errors import GangschedWarning, InputError
+from gangsched_framework.errors import InputError
 
 GPUS = {"nvidia.com/gpu": 4}
 NODE = make_node("n1").capacity(gpu=8).obj()
@@ -86,12 +83,18 @@ def built_tree(stated_on):
 
 
 def written(objects):
-    with warnings.catch_warnings(action="ignore", category=GangschedWarning):
-        return [to_manifest(obj) for obj in objects]
+    return [to_manifest(obj) for obj in objects]
 
 
-@pytest.mark.parametrize("form", [list, reversed, written])
-@pytest.mark.parametrize("stated_on", [("root",), ("a", "b"), ("a-0", "b-0")])
+@pytest.mark.parametrize(
+    ("stated_on", "form"),
+    [
+        (("root",), list),
+        (("a", "b"), reversed),
+        (("a-0", "b-0"), list),
+        (("root", "a", "b", "a-0", "b-0"), written),
+    ],
+)
 def test_a_built_tree_that_never_preempts_waits_for_room_and_then_starts(stated_on, form):
     low = make_pod("low").requests(gpu=8).node("n1").obj()
     engine = after_run(low, *form(built_tree(stated_on)))
@@ -102,11 +105,18 @@ def test_a_built_tree_that_never_preempts_waits_for_room_and_then_starts(stated_
     assert engine.bindings == {"default/a-0": "n1", "default/b-0": "n1"}
 
 
-def test_a_written_tree_counts_as_built_although_its_pods_have_an_image():
-    objects = written(built_tree(["root"]))
-    for member in objects[-2:]:
-        member["spec"]["containers"][0]["image"] = "trainer"
-    assert len(after_run(*objects).bindings) == 2
+@pytest.mark.parametrize("stated_on", [("root",), ("a", "b"), ("a-0", "b-0")])
+def test_a_written_tree_must_state_never_everywhere(stated_on):
+    engine = after_run(*written(built_tree(stated_on)))
+    assert engine.bindings == {}
+    assert engine.warnings[0].endswith("; give root and all its groups and pods the same preemptionPolicy")
+
+
+@pytest.mark.parametrize("image", ["trainer", "unspecified"])
+def test_an_image_does_not_decide_whether_a_gang_starts(image):
+    member = pod("g", preemptionPolicy="Never")
+    member["spec"]["containers"][0]["image"] = image
+    assert after_run(gang("g"), member).bindings == {}
 
 
 def test_a_built_pod_that_contradicts_its_group_is_invalid():
@@ -208,8 +218,10 @@ def test_an_invalid_tree_gets_a_warning_and_a_cause_until_it_is_replaced(policy)
         'parent "compositepodgroup/default/t" with All disruption mode '
         'cannot have child "podgroup/default/t-a" with Single disruption mode'
     )
-    assert engine.warnings == [f"compositepodgroup/default/t cannot start: {problem}; correct the job"]
-    assert (engine.why("t").cause, engine.why("t").summary) == ("invalid", f"{problem}.")
+    mend = "give each group below t the disruption mode all"
+    assert engine.warnings == [f"compositepodgroup/default/t cannot start: {problem}; {mend}"]
+    answer = engine.why("t")
+    assert (answer.cause, answer.summary, answer.details) == ("invalid", f"{problem}.", (f"To mend it, {mend}.",))
 
     engine.delete("compositepodgroup/t")
     engine.apply(*tree("t", {}, {}))
@@ -227,55 +239,90 @@ def test_a_valid_tree_stays_on_the_job_level_path(of_root, release):
     assert all(job["wait"] == 0 for job in replay.whole_jobs)
 
 
-# --- what a cluster would refuse --------------------------------------------------------------------------------------
+def replay_warnings(capsys, *events, **options):
+    replay_trace([{"gangsched_trace": 1}, {"t": 0, "add": NODE}, *events], **options)
+    return [line for line in capsys.readouterr().err.splitlines() if " start: " in line]
+
+
+@pytest.mark.parametrize("policy", ["kube", "fifo"])
+@pytest.mark.parametrize("later", [[], [{"t": 60, "delete": "compositepodgroup/t"}]], ids=["stays", "deleted"])
+@pytest.mark.parametrize(
+    ("of_second", "mend"),
+    [({"schedulingPolicy": {"basic": {}}}, "make each group below t a gang"), ({"priority": 5}, "the same")],
+)
+def test_a_replay_warns_of_an_invalid_tree(capsys, policy, later, of_second, mend):
+    (warning,) = replay_warnings(capsys, {"t": 0, "add": tree("t", {}, of_second)}, *later, policy=policy)
+    assert "compositepodgroup/default/t " in warning
+    assert mend in warning
+
+
+def test_a_replay_does_not_warn_of_a_tree_that_its_trace_mends(capsys):
+    *mended, member = tree("t", {}, {})
+    too_large = make_pod("large").requests(gpu=9).obj()
+    events = [
+        {"t": 0, "add": [*tree("t", {}, in_workload("other")), too_large]},
+        {"t": 30, "delete": "podgroup/t-b"},
+        {"t": 40, "add": [mended[-1], member]},
+    ]
+    assert replay_warnings(capsys, *events) == []
+
+
+# --- one rule for every tree ------------------------------------------------------------------------------------------
 
 ROOT = make_composite_pod_group("top").min_group_count(1)
-CHILD = make_pod_group("child").parent("top").min_count(1)
+BASIC_CHILD = make_pod_group("child").parent("top")
+CHILD = BASIC_CHILD.min_count(1)
 MEMBER = make_pod("member").in_group("child")
 
 
+def from_builder(objects):
+    """Return the manifests with the Workload that the builder's page invents."""
+    *groups, member = written(objects)
+    for group, template in zip(groups, ("composite", "group"), strict=True):
+        group["spec"]["workloadRef"] = {"workloadName": "builder", "templateName": template}
+    return [*groups, member]
+
+
+@pytest.mark.parametrize("form", [list, written, from_builder])
 @pytest.mark.parametrize(
-    ("builders", "problem"),
+    ("top", "child", "mend", "mended"),
     [
-        ((ROOT, make_pod_group("child").parent("top")), "cannot have basic child"),
-        ((ROOT.disruption("all"), CHILD), "with Single disruption mode"),
-        ((ROOT.preemption_policy("Never"), CHILD), SAME_POLICY),
-        ((ROOT, CHILD, MEMBER.preemption_policy("Never")), SAME_POLICY),
-        ((make_composite_pod_group("top").disruption("all"),), "its schedulingPolicy is basic"),
+        (ROOT, BASIC_CHILD, "make each group below top a gang, with a minimum of 1", CHILD),
+        (ROOT.disruption("all"), CHILD, "give each group below top the disruption mode all", CHILD.disruption("all")),
     ],
+    ids=["basic", "single"],
 )
-def test_writing_a_built_tree_names_what_a_cluster_would_refuse(builders, problem):
-    objects = [builder.obj() for builder in builders]
-    (refusal,) = refusals_of_cluster(reversed(objects))
-    assert refusal.startswith("Kubernetes 1.38 would refuse compositepodgroup/default/top: ")
-    assert problem in refusal
-    with pytest.warns(GangschedWarning, match=problem):
-        json.dumps(objects, default=to_manifest)
+def test_a_weaker_child_stops_its_tree_whoever_has_made_it(form, top, child, mend, mended):
+    objects = form([top.obj(), child.obj(), MEMBER.obj()])
+    engine = after_run(*objects)
+    assert engine.bindings == {}
+    assert mend in engine.warnings[0]
+
+    assert len(after_run(*objects, emulated_version="1.37").bindings) == 1
+    assert len(after_run(*form([top.obj(), mended.obj(), MEMBER.obj()])).bindings) == 1
 
 
-def test_writing_a_valid_tree_gives_no_warning():
-    builders = (ROOT.disruption("all"), CHILD.disruption("all"), MEMBER)
-    objects = [NODE, *(builder.preemption_policy("Never").obj() for builder in builders)]
-    assert refusals_of_cluster(objects) == []
-    with warnings.catch_warnings(action="error"):
-        json.dumps(objects, default=to_manifest)
+@pytest.mark.parametrize("form", [list, written])
+def test_a_group_that_names_no_workload_agrees_with_any(form):
+    engine = after_run(root("top", schedulingPolicy={"gang": {"minGroupCount": 1}}), form([CHILD.obj(), MEMBER.obj()]))
+    assert engine.bindings == {"default/member": "n1"}
 
 
-def built_gang(name, of_group, of_pods):
-    group = make_pod_group(name).min_count(3).priority(of_group)
-    pods = (make_pod(f"{name}-{number}").in_group(name).priority(of_pods) for number in range(3))
-    return [builder.obj() for builder in (group, *pods)]
+def test_the_made_up_workload_of_an_older_checkpoint_agrees_with_any(tmp_path):
+    engine = Engine()
+    engine.apply(NODE, evolve(ROOT.obj(), workload_name="w"), evolve(CHILD.obj(), workload_name="unspecified"))
+    engine.save(tmp_path / "saved")
+    loaded = Engine.load(tmp_path / "saved")
+    loaded.apply(MEMBER.obj())
+    loaded.run()
+    assert loaded.bindings == {"default/member": "n1"}
 
 
-@pytest.mark.parametrize("order", [list, reversed])
-def test_a_written_pod_is_not_compared_with_an_earlier_group_of_the_same_name(order):
-    with warnings.catch_warnings(action="error"):
-        for priority in (1, 2):
-            json.dumps(list(order(built_gang(order.__name__, priority, priority))), default=to_manifest)
-
-
-def test_a_refused_gang_gets_one_warning_each_time_which_names_the_users_line():
-    for _ in range(2):
-        with pytest.warns(GangschedWarning, match="same priority") as caught:
-            _ = [to_manifest(obj) for obj in built_gang("unequal", 1, 2)]
-        assert [each.filename for each in caught] == [__file__]
+def test_a_built_basic_composite_group_that_is_evicted_whole_gets_a_warning():
+    basic = make_composite_pod_group("top").disruption("all")
+    (warning,) = after_run(basic.obj()).warnings
+    assert warning.endswith("refuses the disruption mode all without a gang; give the group a minimum of 1")
+    assert after_run(basic.obj(), emulated_version="1.37").warnings == []
+    assert after_run(basic.min_group_count(1).obj()).warnings == []
+    with pytest.raises(InputError, match=r"disruptionMode\.all needs a gang"):
+        to_manifest(basic.obj())

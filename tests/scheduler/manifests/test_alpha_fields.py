@@ -70,6 +70,7 @@ def test_only_the_alpha_version_allows_a_basic_composite_group_that_is_evicted_w
         "disruptionMode": {"all": {}},
         "workloadRef": {"workloadName": "w", "templateName": "t"},
     }
-    assert applied(obj("scheduling.k8s.io/v1alpha3", "CompositePodGroup", "top", spec=spec)).warnings == []
+    (warning,) = applied(obj("scheduling.k8s.io/v1alpha3", "CompositePodGroup", "top", spec=spec)).warnings
+    assert "Kubernetes 1.38 refuses the disruption mode all without a gang" in warning
     with pytest.raises(GangschedError, match=r"spec\.disruptionMode: disruptionMode\.all needs a gang"):
         applied(obj("scheduling.k8s.io/v1beta1", "CompositePodGroup", "top", spec=spec))

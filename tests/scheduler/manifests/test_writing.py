@@ -12,6 +12,9 @@ from gangsched.manifests import Decoder
 from gangsched_framework.objects import Container, Namespace, Node, Pod, PodGroup, PodSpec, Queue
 from gangsched_framework.resources import Resources
 from gangsched_framework.testing import make_composite_pod_group, make_node, make_pod, make_pod_group, make_queue
+from tests.scheduler.host.running import then
+from tests.scheduler.host.server.test_silent_removals import ON_A, just_silent
+from tests.scheduler.why.manifests import pod as manifest_of_pod
 
 MANIFESTS = """
 apiVersion: v1
@@ -75,6 +78,11 @@ kind: CompositePodGroup
 metadata: {name: g}
 spec: {schedulingPolicy: {basic: {}}, workloadRef: {workloadName: w, templateName: unspecified}}
 ---
+apiVersion: scheduling.k8s.io/v1alpha3
+kind: CompositePodGroup
+metadata: {name: g}
+spec: {schedulingPolicy: {basic: {}}, workloadRef: {workloadName: w, templateName: unspecified}}
+---
 apiVersion: scheduling.volcano.sh/v1beta1
 kind: Queue
 metadata: {name: q}
@@ -101,6 +109,19 @@ def test_defaults_are_left_out_and_amounts_are_short():
         "spec": {"containers": [{"name": "main", "image": "unspecified", "resources": resources}]},
     }
     assert to_manifest(make_queue("q").guarantee(cpu=2).obj())["spec"] == {"guarantee": {"resource": {"cpu": "2"}}}
+
+
+def test_a_built_composite_group_needs_no_alpha_api():
+    assert to_manifest(make_composite_pod_group("r").obj())["apiVersion"] == "scheduling.k8s.io/v1beta1"
+
+
+@pytest.mark.parametrize("spec", [{}, {"priorityClassName": "system-node-critical"}], ids=["plain", "critical"])
+def test_a_placeholder_is_written_and_keeps_its_room_when_it_is_read(spec):
+    engine = then(just_silent(manifest_of_pod("old", **spec)), manifest_of_pod("urgent", **ON_A))
+    (placeholder,) = (each for each in engine.cluster.pods.values() if each.namespace == "gangsched.terminating")
+    (read,) = Decoder().decode(to_manifest(placeholder))
+    assert (read.key, read.node_name, read.deleting) == ("gangsched-terminating/default.old", "a", True)
+    assert (read.usage, read.priority) == (placeholder.usage, placeholder.priority)
 
 
 def test_a_written_tree_gets_no_warning():

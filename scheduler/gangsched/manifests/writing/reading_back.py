@@ -58,6 +58,8 @@ def _excused(obj: Writable, read: Any) -> Iterator[Path]:
             yield ("status", "allocated")
     elif isinstance(obj, Group):
         yield from [("workload_name",), ("default_policy",)]
+        if obj.since_1_38 is None:
+            yield ("since_1_38",)
         if obj.workload and read.labels == {VOLCANO_JOB_NAME: obj.workload[1], **obj.labels}:
             yield ("labels",)
         if obj.priority is None:

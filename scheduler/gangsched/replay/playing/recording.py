@@ -60,6 +60,8 @@ class ReplayResult:
     """The cause in the last cycle of each gang, and of each waiting pod of a gang that has started."""
     holds: Mapping[Record, Cause] = field(factory=dict, kw_only=True, eq=False, repr=False)
     """What held each gang or pod that was deleted before its first cycle."""
+    refused_trees: Sequence[str] = field(default=(), kw_only=True, eq=False, repr=False)
+    """A warning for each job that has never started, and whose last cycle has found its tree invalid."""
     misplaced: Sequence[str] = field(default=(), kw_only=True, eq=False, repr=False)
     """A sentence for each node that the trace has overfilled, or has named while it did not exist."""
 
@@ -143,5 +145,6 @@ class Recording(Observer):
             node_time=self._node_time,
             causes=self._listener.evidence.causes,
             holds=self._listener.evidence.holds,
+            refused_trees=list(self._listener.evidence.refused_trees.values()),
             misplaced=list(self._listener.misplaced.values()),
         )

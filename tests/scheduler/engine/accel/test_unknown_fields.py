@@ -18,7 +18,7 @@ def is_known(request, monkeypatch):
 
 def tree(name, size, disruption="all"):
     root = make_composite_pod_group(name).min_group_count(1).disruption(disruption).obj()
-    gang = make_pod_group(f"{name}-gang").parent(name).min_count(size).topology("rack").obj()
+    gang = make_pod_group(f"{name}-gang").parent(name).min_count(size).disruption(disruption).topology("rack").obj()
     return [root, gang, *make_pods(size, name).requests(gpu=8).in_group(gang.name).obj()]
 
 

@@ -99,7 +99,7 @@ def test_the_check_lets_permit_decide_for_each_member(plugin):
 def test_a_tree_is_marked_when_its_own_last_wait_ends():
     engine = Engine(plugins=[Waits])
     engine.apply(NODE, make_composite_pod_group("root").min_group_count(1).obj(), make_pod_group("other").obj())
-    engine.apply(make_pod_group(name).parent("root").obj() for name in "ab")
+    engine.apply(make_pod_group(name).parent("root").min_count(1).obj() for name in "ab")
     engine.apply(make_pod(name).in_group(name).obj() for name in ("a", "b", "other"))
     engine.run_ready()
     for name, marked in (("a", []), ("b", ["a", "b", "root"])):

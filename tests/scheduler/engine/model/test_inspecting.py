@@ -101,7 +101,8 @@ def test_each_group_of_a_failed_tree_has_the_message_of_preemption_once(tmp_path
     engine = Engine()
     engine.apply(NODE, make_composite_pod_group("root").min_group_count(100).obj())
     for name in map("g{}".format, range(100)):
-        engine.apply(make_pod_group(name).parent("root").obj(), make_pod(name).requests(gpu=1).in_group(name).obj())
+        group = make_pod_group(name).parent("root").min_count(1).obj()
+        engine.apply(group, make_pod(name).requests(gpu=1).in_group(name).obj())
     reports = engine.run_ready()
     engine.save(tmp_path / "engine")
     for each in (engine, Engine.load(tmp_path / "engine")):

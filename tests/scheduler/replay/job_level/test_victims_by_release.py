@@ -33,7 +33,8 @@ def tree(name, *, gangs, gpus, priority, duration):
     root = make_composite_pod_group(name).min_group_count(gangs).disruption("all").annotation(DURATION, duration)
     objects = [root.priority(priority).obj()]
     for child in (f"{name}-{number}" for number in range(gangs)):
-        objects += with_pods(make_pod_group(child).parent(name), child, pods=1, gpus=gpus, priority=priority)
+        group = make_pod_group(child).parent(name).disruption("all")
+        objects += with_pods(group, child, pods=1, gpus=gpus, priority=priority)
     return objects
 
 
