@@ -1,6 +1,7 @@
 """The groups of each Kubernetes release, and the Workloads that they are made from."""
 
 import json
+import re
 
 import pytest
 
@@ -11,6 +12,7 @@ from gangsched.manifests.objects.workload_api import WorkloadRef
 from gangsched.manifests.reading.releases import ENGINE_CONDITION
 from gangsched_framework.objects import POD_GROUP
 from tests.claim_manifests import manifest, node, pod
+from tests.scheduler.cli.command import gangsched
 
 API = "scheduling.k8s.io"
 NODES = [node("n1", "a"), node("n2", "a")]
@@ -53,8 +55,8 @@ def job_set(size, **annotations):
     return manifest("jobset.x-k8s.io/v1alpha2", "JobSet", "train", spec={"replicatedJobs": jobs})
 
 
-def run(*reads):
-    engine = Engine()
+def run(*reads, release=None):
+    engine = Engine(emulated_version=release)
     for read in (NODES, *reads):
         engine.apply(read)
     engine.run_ready()
@@ -160,8 +162,57 @@ def test_a_job_takes_its_gang_from_a_template(kind, version, size, bound):
     job = manifest("batch/v1", "Job", "train", spec=job_spec(size))
     template = {"name": "workers", "schedulingPolicy": gang(size)}
     objects = [job if kind == "Job" else job_set(size, group_template_name="workers")]
-    engine = run([*objects, workload(kind, template, version=version)])
+    engine = run(
+        [*objects, workload(kind, template, version=version)], release=None if version == "v1alpha2" else "1.37"
+    )
     assert (len(engine.bindings), engine.warnings) == (bound, [])
+
+
+OF_THREE = {"name": "workers", "schedulingPolicy": gang(3)}
+
+
+def test_under_1_38_a_job_needs_the_annotations_that_the_warning_names():
+    job = manifest("batch/v1", "Job", "train", spec=job_spec(3))
+    engine = run([workload("Job", OF_THREE), job])
+    (warning,) = engine.warnings
+    assert len(engine.bindings) == 2
+    annotations = dict(zip(re.findall(rf"{API}/[a-z-]+", warning), ("w", "workers"), strict=True))
+    job["metadata"]["annotations"] = annotations
+    engine = run([workload("Job", OF_THREE), job])
+    assert (engine.bindings, engine.warnings, len(engine.cluster.groups)) == ({}, [], 1)
+
+
+def test_under_1_38_the_name_of_a_template_alone_blocks_a_job():
+    objects = [workload("JobSet", {"name": "workers", "schedulingPolicy": gang(2)})]
+    engine = run([*objects, job_set(2, group_template_name="workers")])
+    assert (engine.bindings, "workload-name: the annotation is missing" in engine.warnings[0]) == ({}, True)
+    assert len(run([*objects, job_set(2, group_template_name="workers", workload_name="w")]).bindings) == 2
+
+
+@pytest.mark.parametrize(("version", "bound"), [("v1.37.2", 0), ("v1.38.0", 2)])
+def test_the_nodes_decide_how_a_job_finds_its_workload_by_every_route(version, bound, tmp_path):
+    nodes = [{**each, "status": {**each["status"], "nodeInfo": {"kubeletVersion": version}}} for each in NODES]
+    jobs = [manifest("batch/v1", "Job", "train", spec=job_spec(3)), workload("Job", OF_THREE)]
+    for reads in ([nodes, jobs], [[*jobs, *nodes]]):
+        engine = Engine()
+        for read in reads:
+            engine.apply(read)
+        engine.run_ready()
+        assert len(engine.bindings) == bound
+    (tmp_path / "nodes.json").write_text("\n".join(map(json.dumps, nodes)))
+    given = {"stdin": "\n".join(map(json.dumps, jobs))}
+    result = gangsched("run", "-f", "-", "--nodes", str(tmp_path / "nodes.json"), "-o", "json", **given)
+    assert len(json.loads(result.stdout)["bindings"]) == bound
+    result = gangsched("whatif", "-f", str(tmp_path / "nodes.json"), "--add", "-", "-o", "json", **given)
+    assert sum(each["bound"] for each in json.loads(result.stdout)["starts"]) == bound
+    for events, options in (
+        ([{"t": 0, "add": [*nodes, *jobs]}], {}),
+        ([{"t": 0, "add": nodes}, {"t": 5, "add": jobs}], {}),
+        ([{"t": 5, "add": jobs}], {"nodes": str(tmp_path / "nodes.json")}),
+        ([{"t": 0, "add": NODES}, {"t": 5, "add": jobs}], {"emulated_version": version[1:5]}),
+    ):
+        pods = replay_trace([{"gangsched_trace": 1}, *events], quiet=True, **options).figures.result.ledger.all_pods()
+        assert sum(each.bound is not None for each in pods) == bound, (events[0]["t"], options)
 
 
 def test_a_jobs_group_joins_the_parent_that_its_annotation_names():
@@ -170,21 +221,27 @@ def test_a_jobs_group_joins_the_parent_that_its_annotation_names():
     root["podGroupTemplates"] = [{"name": "workers", "schedulingPolicy": gang(1)}]
     spec = {"schedulingPolicy": policy, "workloadRef": {"workloadName": "w", "templateName": "all"}}
     parent = manifest(f"{API}/v1alpha3", "CompositePodGroup", "all", spec=spec)
-    jobs = job_set(1, group_template_name="workers", parent_compositepodgroup="all")
+    jobs = job_set(1, workload_name="w", group_template_name="workers", parent_compositepodgroup="all")
     assert not run([workload("JobSet", compositePodGroupTemplates=[root]), parent, jobs]).bindings
     jobs["spec"]["replicatedJobs"][0]["replicas"] = 2
     assert len(run([workload("JobSet", compositePodGroupTemplates=[root]), parent, jobs]).bindings) == 2
 
 
 def test_a_job_whose_template_is_absent_waits_and_a_warning_says_why():
-    engine = run([job_set(1, group_template_name="workers")])
+    engine = run([job_set(1, group_template_name="workers")], release="1.37")
     assert not engine.bindings
     assert '0 templates "workers"' in engine.warnings[0]
 
 
+def test_under_1_37_a_job_without_an_owner_ignores_the_name_of_a_template():
+    job = manifest("batch/v1", "Job", "train", {"annotations": {f"{API}/group-template-name": "a"}}, spec=job_spec(2))
+    engine = run([job], release="1.37")
+    assert (len(engine.bindings), "selects no template without" in engine.warnings[0]) == (2, True)
+
+
 def test_a_job_without_an_owner_ignores_a_workload_of_two_templates():
     templates = [{"name": name, "schedulingPolicy": gang(3)} for name in "ab"]
-    engine = run([workload("Job", *templates), manifest("batch/v1", "Job", "train", spec=job_spec(3))])
+    engine = run([workload("Job", *templates), manifest("batch/v1", "Job", "train", spec=job_spec(3))], release="1.37")
     assert len(engine.bindings) == 2
     assert "2 templates" in engine.warnings[0]
 
@@ -205,7 +262,7 @@ def test_a_job_without_an_owner_ignores_a_workload_of_two_templates():
 )
 def test_a_bad_workload_or_reference_is_refused_with_its_field(bad, message):
     with pytest.raises(GangschedError, match=message):
-        run([bad, manifest("batch/v1", "Job", "train", spec=job_spec(1))])
+        run([bad, manifest("batch/v1", "Job", "train", spec=job_spec(1))], release="1.37")
 
 
 def test_the_new_fields_of_1_38_are_accepted_in_hand_written_files():

@@ -148,7 +148,7 @@ WARNED = {
     "group-template-name: the annotation is missing": [workload(), marked(job(), annotations=only("workload-name"))],
     "workload-name: the annotation is missing": [workload(), marked(deployment(), annotations=only("template-name"))],
     'has 0 templates "x"': [workload(), marked(job(), annotations=NAMES | dict.fromkeys(only("template-name"), "x"))],
-    "selects no template without": [workload(), marked(job(), annotations=only("template-name"))],
+    "the annotation is missing, so the pods wait": [workload(), marked(job(), annotations=only("template-name"))],
     "workload-name is not modelled": [marked(lws(None), annotations=only("workload-name"))],
     "Trainer 2.4 refuses": trainer({"replicatedJobs": [entry("node", job={}), entry("init")]}, node={"replicas": 3}),
 }

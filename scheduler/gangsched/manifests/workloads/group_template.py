@@ -35,18 +35,37 @@ def with_template_group(
     """
     if not pods or pods[0].group_name:
         return None
-    known, namespace = KnownWorkloads(workload.context), workload.meta.namespace
-    owner = workload.meta.owner if workload.identity == ("Job", name) else workload.identity
+    own = {"parentCompositePodGroupName": annotations.get(PARENT_GROUP)}
     if WORKLOAD_NAME in annotations:
-        template = _named_template(workload, annotations)
-    elif owner is not None and TEMPLATE_NAME in annotations:
-        templates = known.templates_for(namespace, *owner)
-        template = _chosen(workload, templates, annotations, f"the Workloads of {'/'.join(owner)} have")
-    elif (template := _only_template(workload, known.templates_for(namespace, "Job", name), annotations)) is None:
+        return _grouped(workload, pods, name, _named_template(workload, annotations), own, path)
+    owner = workload.meta.owner if workload.identity == ("Job", name) else workload.identity
+    delegator = owner if TEMPLATE_NAME in annotations else None
+    templates = KnownWorkloads(workload.context).templates_for(workload.meta.namespace, *delegator or ("Job", name))
+    if not _searches_by_controller(workload, templates):
+        if TEMPLATE_NAME not in annotations:
+            _warn_of_unused(workload, templates)
+            return None
+        template = _named_template(workload, annotations)  # one annotation alone blocks the Job
+    elif delegator is not None:
+        template = _chosen(workload, templates, annotations, f"the Workloads of {'/'.join(delegator)} have")
+    elif (template := _only_template(workload, templates, annotations)) is None:
         return None
-    return _grouped(
-        workload, pods, name, template, {"parentCompositePodGroupName": annotations.get(PARENT_GROUP)}, path
-    )
+    return _grouped(workload, pods, name, template, own, path)
+
+
+def _searches_by_controller(workload: Workload, templates: list[Template]) -> bool:
+    """Whether the Job controller reads ``controllerRef``. Only 1.36 serves ``v1alpha2``, whatever release is chosen."""
+    is_older = any(each.version is V1ALPHA2 for each in templates)
+    return is_older or workload.context.release.finds_workload_by_controller
+
+
+def _warn_of_unused(workload: Workload, templates: list[Template]) -> None:
+    if templates:
+        text = (
+            f"Workload {printable(templates[0].workload)} names this Job in controllerRef, which Kubernetes 1.38 "
+            f"ignores; to use its template, give the Job the annotations {WORKLOAD_NAME} and {TEMPLATE_NAME}"
+        )
+        workload.context.warn_per_object("unused Workload", text)
 
 
 def with_replicas_group(workload: Workload, pods: Sequence[Pod], name: str) -> list[ClusterObject] | None:
