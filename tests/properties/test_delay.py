@@ -1,4 +1,7 @@
-"""A job that runs as a whole and finishes is late by exactly its delay, whatever has happened to it."""
+"""A job that finishes is late by exactly its delay, whatever has happened to it.
+
+That holds for a job that runs as a whole, and for a tree whose children have clocks and arrive together.
+"""
 
 from collections import Counter
 from random import Random
@@ -21,9 +24,9 @@ POLICIES = [
 AFTER_EVICTIONS = [{}, {"evicted": "resume"}, {"checkpoint": 25}, {"restart_cost": 7}, {"evicted": "lost"}]
 
 
-def job(pick, name, resource):
+def job(pick, name, resource, children=None):
     """An elastic gang, or a tree with optional children. Its root has the duration."""
-    priority, children = pick((0, 0, 0, 5)), pick((0, 2, 3))
+    priority, children = pick((0, 0, 0, 5)), children or pick((0, 2, 3))
     sizes = {f"{name}-{at}": pick((1, 2)) for at in range(children)} or {name: pick((1, 3, 5))}
     objects = [composite(name, pick(range(1, children + 1)))] if children else []
     for gang, size in sizes.items():
@@ -37,22 +40,43 @@ def job(pick, name, resource):
     return objects
 
 
-def story(seed):
+def tree_of_timed_children(pick, name, resource):
+    """A tree whose root has no duration. Its children differ in theirs, and may be elastic or optional."""
+    root, *others = job(pick, name, resource, children=pick((2, 3, 4)))
+    del root["metadata"]["annotations"][DURATION]
+    for obj in others:
+        if obj["kind"] == "PodGroup":
+            obj["metadata"]["annotations"] = {DURATION: f"{pick((20, 40, 90, 200))}s"}
+    return [root, *others]
+
+
+def pause(time, name, seconds):
+    """The events by which a node is not Ready for a while."""
+    for at, ready in ((time, "False"), (time + seconds, "True")):
+        updated = node(name, "3", **{GPU: "3"})
+        updated["status"]["conditions"] = [{"type": "Ready", "status": ready}]
+        yield {"t": at, "update": updated}
+
+
+def story(seed, job=job, after_evictions=AFTER_EVICTIONS):
     pick = Random(seed).choice
     resource = pick((GPU, GPU, "cpu"))
     events = [HEADER, *(add(0, node(f"n{at}", "3", **{GPU: "3"})) for at in range(3))]
     events += [add(0, {"apiVersion": VOLCANO, "kind": "Queue", "metadata": {"name": name}}) for name in "ab"]
     events += [add(17 * at, obj) for at in range(10) for obj in job(pick, f"j{at}", resource)]
     outages = [{"node": f"n{pick(range(3))}", "down": down, "up": down + pick((5, 40))} for down in (60, 150)]
-    options = POLICIES[seed % len(POLICIES)] | AFTER_EVICTIONS[seed % len(AFTER_EVICTIONS)]
-    return replay_trace(events, failures=outages, grace=pick((0, 10)), queues=[], quiet=True, **options)
+    options = POLICIES[seed % len(POLICIES)] | after_evictions[seed % len(after_evictions)]
+    options["grace"] = pick((0, 10))
+    events += pause(200, f"n{pick(range(3))}", pick((15, 70)))
+    return replay_trace(events, failures=outages, queues=[], quiet=True, **options)
 
 
 def check(jobs):
     assert any(each["outcome"] == "succeeded" for each in jobs)
     for each in jobs:
-        parts = each["queued"], each["delay_below_full_size"], each["delay_redone"]
+        parts = each["delay_queued"], each["delay_below_full_size"], each["delay_redone"]
         assert each["delay"] == pytest.approx(sum(parts))
+        assert each["wait"] is None or each["wait"] <= each["delay_queued"] <= each["queued"]
         assert 0 <= each["delay_below_full_size"] <= each["below_full_size"]
         if each["outcome"] == "succeeded":
             assert each["delay"] == pytest.approx(each["completion"] - each["duration"], abs=1e-6), each
@@ -61,7 +85,18 @@ def check(jobs):
 @pytest.mark.quick(seeds=[5])
 @pytest.mark.parametrize("seed", seeds(20, 200))
 def test_the_delay_is_the_completion_less_the_duration(seed):
-    check(story(seed).whole_jobs)
+    jobs = story(seed).whole_jobs
+    check(jobs)
+    assert all(each["delay_queued"] == each["queued"] for each in jobs)
+
+
+@pytest.mark.quick(seeds=[0, 1])
+@pytest.mark.parametrize("seed", seeds(12, 200))
+def test_a_tree_is_as_late_as_its_last_child(seed):
+    # A lost child would never end, but its duration would still be the tree's.
+    jobs = story(seed, tree_of_timed_children, AFTER_EVICTIONS[1:4] if seed % 2 else AFTER_EVICTIONS[:1]).whole_jobs
+    assert all(each["outcome"] == "succeeded" for each in jobs)
+    check(jobs)
 
 
 def test_the_stories_have_every_part_of_the_delay():

@@ -114,7 +114,8 @@ def test_an_eviction_is_a_difference():
 )
 def test_a_folder_equals_its_replay_also_without_the_columns_that_0_1_0_lacked(gates):
     replay = replay_trace(URGENT, "1x8gpu", out="run", queues=[], feature_gates=gates)
-    for lacking in ((), ("delay_below_full_size_mean", "delay_redone_mean", "delay_gpu_weighted")):  # today, and 0.1.0
+    of_delay = ("delay_queued_mean", "delay_below_full_size_mean", "delay_redone_mean", "delay_gpu_weighted")
+    for lacking in ((), of_delay):  # today, and 0.1.0
         result = compare(runs={"live": replay, "read": "run"})
         assert {**result.table[0], "run": "read", **dict.fromkeys(lacking)} == result.table[1]
         assert result.first_difference is None

@@ -173,8 +173,8 @@ def test_a_policy_follows_the_new_duration_of_a_waiting_child(policy):
     assert "trainer" in running(engine, "61m" if policy == "sjf" else "4m")
 
 
-@pytest.mark.parametrize(("of_root", "redone"), [("", 5), ("2h", 20)])
-def test_a_restarted_child_counts_as_redone_by_its_share_unless_its_root_restarts_too(of_root, redone):
+@pytest.mark.parametrize("of_root", ["", "2h"])
+def test_the_restart_of_the_last_child_counts_as_redone_in_full(of_root):
     engine = Engine(policy="fifo", finish_by_duration=True)
     recorder = Recorder(engine)
     engine.apply(nodes(4), composite("t", 2, of_root), gang("a", "1h", parent="t"), gang("b", "1h", 3, parent="t"))
@@ -182,7 +182,7 @@ def test_a_restarted_child_counts_as_redone_by_its_share_unless_its_root_restart
     engine.evict("a-0")
     engine.run()
     result = recorder.result()
-    assert [minutes(result, column)["t"] for column in ("finished", "duration", "delay_redone")] == [80, 60, redone]
+    assert [minutes(result, column)["t"] for column in ("finished", "duration", "delay_redone")] == [80, 60, 20]
     assert result.summary["gpu_seconds"]["lost"] == 8 * 20 * 60
 
 
