@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ast
 import os
 import re
 import sys
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import find_spec
@@ -16,17 +18,61 @@ from gangsched.extras import PACKAGES
 
 def siblings_of(folder: Path, *sources: bytes) -> dict[str, dict[Path, bytes]]:
     """Return the files of each sibling that the sources may import, directly or not. It may find too many."""
+    return _reached(folder, sources, _possible_imports)
+
+
+def sources_to_send(folder: Path, package: str) -> list[Path]:
+    """Return the files of a module or package in the folder, and those of the siblings that another machine needs.
+
+    ``siblings_of`` would not do. An unrelated module that it finds would leave this machine, with the files it names.
+    """
+    found = _reached(folder, [f"import {package}".encode()], _needed_imports)
+    return [folder / file for files in found.values() for file in files]
+
+
+def _reached(
+    folder: Path, sources: Iterable[bytes], imports_in: Callable[[Path, bytes], set[str]]
+) -> dict[str, dict[Path, bytes]]:
     found: dict[str, dict[Path, bytes]] = {}
     pending = list(sources)
     while pending:
-        text = pending.pop().decode(errors="replace")
-        names = set(re.findall(r"\w+", " ".join(re.findall(r"\b(?:from|import)\s((?:\\\s+|[\w., \t])+)", text))))
-        if "import_module" in text or "__import__" in text or "pickle" in names:
-            names.update(each.name for each in iter_modules([str(folder)]))
+        names = imports_in(folder, pending.pop())
         for name in names.difference(found, sys.stdlib_module_names, PACKAGES, ["__main__"]):
             found[name] = _files_of(folder, name)
             pending.extend(found[name].values())
     return {name: files for name, files in found.items() if files}
+
+
+def _possible_imports(folder: Path, source: bytes) -> set[str]:
+    text = source.decode(errors="replace")
+    names = set(re.findall(r"\w+", " ".join(re.findall(r"\b(?:from|import)\s((?:\\\s+|[\w., \t])+)", text))))
+    if _imports_by_text(source) or "pickle" in names:
+        names.update(_modules_in(folder))
+    return names
+
+
+def _needed_imports(folder: Path, source: bytes) -> set[str]:
+    """Return the modules that the source names. If it finds others only as it runs, add the loaded ones."""
+    try:
+        nodes = list(ast.walk(ast.parse(source)))
+    except SyntaxError, ValueError:  # importing it reports that
+        return set()
+    imported = [alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names]
+    imported += [node.module or "" for node in nodes if isinstance(node, ast.ImportFrom) and not node.level]
+    if _imports_by_text(source):
+        imported += [node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)]
+    names = {name for module in imported if (name := module.partition(".")[0]).isidentifier()}
+    if _imports_by_text(source) or "pickle" in names:
+        names.update(name for name in _modules_in(folder) if name in sys.modules)
+    return names
+
+
+def _imports_by_text(source: bytes) -> bool:
+    return b"import_module" in source or b"__import__" in source
+
+
+def _modules_in(folder: Path) -> list[str]:
+    return [each.name for each in iter_modules([str(folder)])]
 
 
 def content_of(folder: Path, name: str) -> set[tuple[Path, bytes]]:

@@ -1,4 +1,4 @@
-"""Gives a Dask worker the plugins as the program has them, in the same way as a local worker that does not fork.
+"""Gives a Dask worker the user's code as the program has it, in the same way as a local worker that does not fork.
 
 Two things differ. The worker has another disk, so it imports the user's modules from copies. And it serves many runs,
 so it forgets those modules after each.
@@ -7,9 +7,8 @@ so it forgets those modules after each.
 from __future__ import annotations
 
 import os
-import pickle
 import sys
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from importlib import import_module
 from pathlib import Path
@@ -17,10 +16,9 @@ from typing import Any
 
 from attrs import frozen
 
-from gangsched.config.plugin_siblings import folder_of, siblings_of, spec_of
+from gangsched.config.plugin_siblings import folder_of, sources_to_send, spec_of
 from gangsched.experiments.running.loaded_modules import LoadedCode, is_users_package
-from gangsched.experiments.running.pickling import other_python, python_version
-from gangsched.experiments.running.sent_modules import TaskPickler, is_source_module, package_of
+from gangsched.experiments.running.sent_modules import TaskPickler, is_source_module, loaded_task, package_of
 
 
 @frozen
@@ -37,15 +35,19 @@ class _Needs:
 
 def _checked_needs(python: str | None, modules: tuple[str, ...]) -> _Needs:
     if python is not None and python != python_version():
-        raise other_python(python)
+        raise ImportError(f"your own classes and functions need {python}, but the worker has {python_version()}")
     for module in modules:
         import_module(module)
     return _Needs(python, modules)
 
 
+def python_version() -> str:
+    return f"{sys.implementation.name} {sys.version_info.major}.{sys.version_info.minor}"
+
+
 @frozen
 class RemotePlugins:
-    """The classes and instances of one run, with the user's loaded modules.
+    """The plugins of one run and its other objects with code, together with the user's loaded modules.
 
     ``file`` is the name of their pickle among the run's files, and ``folders`` are those of the modules' copies.
     """
@@ -56,14 +58,14 @@ class RemotePlugins:
     needs: _Needs
 
     @contextmanager
-    def loaded(self, inputs: str) -> Iterator[dict[int, object]]:
-        """Yield the plugins by their position. ``inputs`` is the folder that holds the run's files."""
+    def loaded(self, inputs: str) -> Iterator[Sequence[object]]:
+        """Yield the objects. ``inputs`` is the folder that holds the run's files."""
         workers_own = _unload(self.packages)
         folders = [os.path.join(inputs, folder) for folder in self.folders]
         sys.path[:0] = folders
         try:
-            _modules, (plugins,) = pickle.loads(Path(inputs, self.file).read_bytes())
-            yield plugins
+            (objects,) = loaded_task(Path(inputs, self.file).read_bytes())
+            yield objects
         finally:
             sys.path[:] = [entry for entry in sys.path if entry not in folders]
             _unload(self.packages)
@@ -86,22 +88,25 @@ class PickledPlugins:
     needs: _Needs
 
 
-def pickled_plugins(plugins: Mapping[int, object], code: LoadedCode) -> PickledPlugins:
-    """Pickle the plugins and the modules of ``code``. Raises GangschedError if one cannot be sent."""
-    classes = [each if isinstance(each, type) else type(each) for each in plugins.values()]
+def pickled_plugins(objects: Sequence[object], code: LoadedCode) -> PickledPlugins:
+    """Pickle the objects and the modules of ``code``. Raises GangschedError if one cannot be sent."""
+    classes = [each if isinstance(each, type) else type(each) for each in objects]
     # A class's own module goes whole too, or its `__file__` would name the program's disk.
     homes = filter(is_users_package, map(_home_of, classes))
-    task = (dict(plugins),)
-    what = " or ".join(f"class {each.__name__}" for each in classes)
+    task = (list(objects),)
+    what = " or ".join(dict.fromkeys(map(_described, classes)))
     pickler = TaskPickler(code._replace(packages=code.packages.union(homes)), [task], what=what)
     packages = tuple(sorted(pickler.packages))
     sources: dict[Path, list[Path]] = {}
     for package in packages:
         if folder := folder_of(spec_of(package)):
-            imported = siblings_of(folder, f"import {package}".encode())
-            sources.setdefault(folder, []).extend(folder / file for files in imported.values() for file in files)
+            sources.setdefault(folder, []).extend(sources_to_send(folder, package))
     needs = _Needs(python_version() if pickler.sends_code else None, tuple(sorted(pickler.imported)))
     return PickledPlugins(pickler.pickled(task), sources, packages, needs)
+
+
+def _described(cls: type) -> str:
+    return f"a {cls.__name__}" if cls.__module__ == "builtins" else f"class {cls.__name__}"
 
 
 def _home_of(plugin: type) -> str:

@@ -6,6 +6,7 @@ that is not installed is sent by value. A module that the code imports, or holds
 
 from __future__ import annotations
 
+import ast
 import dis
 import io
 import os
@@ -18,6 +19,7 @@ from functools import cache
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
+from itertools import count
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, TypeGuard
@@ -103,10 +105,11 @@ class TaskPickler:
 
     def _dump(self, value: object) -> tuple[bytes, _Sender]:
         stream = io.BytesIO()
+        files = {module: vars(module).get("__file__") for module in self._globals}
         with ExitStack() as cleanup:
             sender = _Sender(stream, cleanup, self._globals, self._is_users)
             try:
-                sender.dump((list(self._globals), value))
+                sender.dump((files, value))
             except Exception as problem:  # as above
                 raise GangschedError(f"gangsched cannot send {self._what} to a worker ({problem}); {_FIX}") from problem
         return stream.getvalue(), sender
@@ -117,8 +120,17 @@ def call_pickled[Result](function: Callable[..., Result], task: bytes) -> Result
 
     ``multiprocessing`` must not load them itself: ``Process.start`` hangs if a worker fails in the middle of its task.
     """
-    _modules, arguments = pickle.loads(task)
-    return function(*arguments)
+    return function(*loaded_task(task))
+
+
+def loaded_task(task: bytes) -> tuple[Any, ...]:
+    """Load the modules of a task, and return its arguments."""
+    files: dict[ModuleType, str | None]
+    arguments: tuple[Any, ...]
+    files, arguments = pickle.loads(task)
+    for module, original in files.items():  # only now, as each function that loads sets the globals it uses again
+        _move_paths(module, original)
+    return arguments
 
 
 class _Sender(DeferredPickler):
@@ -151,6 +163,9 @@ class _Sender(DeferredPickler):
             return self._reduce_module(obj)
         if type(obj) in _LOCKS:
             return _LOCKS[type(obj)], ()
+        if type(obj) is count:  # only its text tells where it stands without advancing it
+            start_and_step = repr(obj).removeprefix("count(").removesuffix(")")
+            return count, tuple(ast.literal_eval(f"[{start_and_step}]"))
         if isinstance(obj, io.IOBase) and obj.closed:  # as `with open(…) as file` leaves it
             return _closed_file, ()
         if isinstance(obj, io.TextIOWrapper) and getattr(obj, "mode", "") == "a" and os.path.isfile(obj.name):
@@ -173,7 +188,7 @@ class _Sender(DeferredPickler):
             path = vars(module).get("__path__")
             file = vars(module).get("__file__")
             arguments = module.__name__, file, None if path is None else list(path)
-            return _module_to_fill, arguments, (file, self._whole[module]), None, None, _fill
+            return _module_to_fill, arguments, self._whole[module], None, None, _fill
         if sys.modules.get(module.__name__) is not module:
             return super().reducer_override(module)
         if self._is_users(package_of(module.__name__)):
@@ -244,16 +259,18 @@ def _spec_in_worker(name: str, file: str | None, path: list[str] | None) -> Modu
     return spec
 
 
-def _fill(module: ModuleType, sent: tuple[str | None, _Globals]) -> None:
-    """Set the program's globals. In a copy of the module, a path beside its file moves to the copy, if that has it."""
-    original, values = sent
+def _fill(module: ModuleType, values: _Globals) -> None:
     vars(module).update(values)
-    copy = vars(module).get("__file__")
-    if original is None or copy in (None, original):
+
+
+def _move_paths(module: ModuleType, original: str | None) -> None:
+    """In a copy of the module, move ``__file__`` and each path beside it to the copy, if that has it."""
+    copy = getattr(module.__spec__, "origin", None)
+    if original is None or copy is None or copy == original:
         return
     depth = module.__name__.count(".") + original.endswith("__init__.py")
     folder, copied_folder = Path(original).parents[depth], Path(copy).parents[depth]
-    for name, value in values.items():
+    for name, value in list(vars(module).items()):
         if isinstance(value, str | Path) and Path(value).is_relative_to(folder):
             moved = copied_folder / Path(value).relative_to(folder)
             if os.path.exists(moved):

@@ -7,9 +7,16 @@ import json
 import multiprocessing
 import subprocess
 import sys
+from itertools import count, islice
 from pathlib import Path
+from types import CodeType
 
+import cloudpickle
 import pytest
+
+from gangsched.experiments.running.loaded_modules import NO_CODE
+from gangsched.experiments.running.sent_modules import TaskPickler, call_pickled
+from tests.scheduler.experiments.scripted_dask import sweep_here
 
 SPAWN = pytest.param("spawn", marks=[pytest.mark.slow, pytest.mark.slow_in_ci])
 FORK = pytest.param(
@@ -105,6 +112,71 @@ result = swept("mine.py:Closes", closer.Closes, kit.late.Closes(), "kit.late:Clo
 """
     assert result_of(method, main, top="import closer, settings") == [1, 1, 1, 1]
     assert "node-1" in Path("asked.log").read_text()
+
+
+CLOSER = """
+CLOSED = set()
+
+def close(engine):
+    CLOSED.add("node-1")
+
+def rebind(engine):
+    global CLOSED
+    CLOSED = {"node-1"}
+
+def keep_open(engine): ...
+"""
+CLOSING = """
+def closed_at(*runs):
+    jobs = [dict(submit=0, duration=60, gpus=16), dict(submit=1200, duration=60, gpus=16)]
+    named = {str(at): dict(policy="fifo", plugins=[own], at={"10m": call}) for at, (own, call) in enumerate(runs)}
+    result = gangsched.sweep(jobs, "2x8gpu", policies=named, processes=1, **WORKERS)
+    return [run["error"] or run["never_placed"] for run in result.runs]
+
+class Holder(closer.Closes):
+    def __init__(self):
+        self.closed = set()
+
+    def filter(self, state, pod, node):
+        return closer.unresolvable("closed") if node.name in self.closed else None
+
+holder = Holder()
+result = closed_at(
+    (closer.Closes, closer.close),
+    ("closer:Closes", closer.rebind),
+    (holder, lambda engine: holder.closed.add("node-1")),
+    (closer.Closes, closer.keep_open),
+)
+assert not closer.CLOSED and not holder.closed
+"""
+"""A function closes a node between two jobs that need both. So the second job is never placed, but in the last run."""
+
+
+@BY_EACH_METHOD
+def test_a_function_in_at_changes_the_plugin_of_its_own_run(method):
+    write({"closer.py": plugin("node.name in CLOSED", CLOSER)})
+    assert result_of(method, CLOSING, top="import closer\nWORKERS = {}") == [1, 1, 1, 0]
+
+
+def test_a_counter_goes_on_where_it_stood():
+    tickets, halves = count(5, 2), count(0.5)
+    next(tickets)
+    task = (tickets, halves)
+    sent = TaskPickler(NO_CODE, [task]).pickled(task)
+    assert call_pickled(lambda *counters: [list(islice(each, 2)) for each in counters], sent) == [[7, 9], [0.5, 1.5]]
+    assert next(tickets) == 7
+
+
+@pytest.mark.parametrize("drops_file", [False, True], ids=["as installed", "as cloudpickle 3.1.3"])
+def test_an_error_in_sent_code_names_its_file(monkeypatch, drops_file):
+    reducers = cloudpickle.Pickler.dispatch_table
+    if drops_file:
+        reduce = reducers[CodeType]
+        monkeypatch.setitem(reducers, CodeType, lambda code: reduce(code.replace(co_filename="<dynamic-code>")))
+    cell = {"__name__": "__main__"}
+    exec(compile("class Bad:\n    def filter(self, state, pod, node):\n        1 / 0", "bad.py", "exec"), cell)
+    result, _ = sweep_here(monkeypatch, "jobs.csv", "1x8gpu", plugins=[cell["Bad"]])
+    assert "(bad.py:3)" in result.runs[0]["error"]
 
 
 STATE = """

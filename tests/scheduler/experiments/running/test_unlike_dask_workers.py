@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from gangsched import sweep
-from tests.scheduler.experiments.running.test_plugins_in_workers import plugin, write
+from tests.scheduler.experiments.running.test_plugins_in_workers import CLOSER, CLOSING, plugin, write
 from tests.scheduler.live.control_plane import Process, eventually
 
 PLUGINS = """
@@ -147,15 +147,72 @@ swept("reads_global.py:Closes", "reads_folder.py:Closes", reads_folder.Closes, "
 """
 
 
-@pytest.mark.slow
-@pytest.mark.slow_in_ci
-def test_a_worker_with_another_disk_has_the_globals_and_the_data_of_a_plugin(start):
-    write({f"project/{name}": text for name, text in (PROJECT | {"study.py": STUDY}).items()})
+@pytest.fixture
+def study(start):
+    """Runs the study.py among some files against one worker, and returns what it has printed."""
     contact = Path("scheduler.json")
     start("scheduler", "scheduler", "--port", "0", has_gangsched=True)
     start("worker", "worker", "--no-nanny", "--nthreads", "1", has_gangsched=True)
     address = json.loads(eventually(lambda: contact.exists() and contact.read_text()))["address"]
-    command = [sys.executable, "study.py", address]
-    printed = subprocess.run(command, cwd="project", stdout=subprocess.PIPE, text=True, check=True, timeout=200).stdout
+
+    def run(files):
+        write({f"project/{name}": text for name, text in files.items()})
+        command = [sys.executable, "study.py", address]
+        return subprocess.run(command, cwd="project", stdout=subprocess.PIPE, text=True, check=True, timeout=200).stdout
+
+    return run
+
+
+@pytest.mark.slow
+@pytest.mark.slow_in_ci
+def test_a_worker_with_another_disk_has_the_globals_and_the_data_of_a_plugin(study):
+    printed = study(PROJECT | {"study.py": STUDY})
     with_state, without_state, with_data = map(json.loads, printed.splitlines())
     assert (with_state, without_state, with_data) == ([1] * 4, [0] * 4, [1] * 4)
+
+
+LISTS = """
+import os, pickle  # unlike the data from upload, the model is a pickle
+
+class Lists:
+    def filter(self, state, pod, node):
+        model = pickle.loads(b"cmodel\\nModel\\n.")
+        raise OSError(f"{model.__name__} beside {sorted(filter(is_file, os.listdir(os.path.dirname(__file__))))}")
+
+def is_file(name):
+    return name != "__pycache__"
+"""
+BESIDE_AN_UPLOAD = {
+    "closer.py": plugin("node.name in CLOSED", CLOSER),
+    "lists.py": LISTS,
+    "model.py": "class Model: ...",
+    "upload.py": "from pathlib import Path\nTOKEN = Path(__file__).with_name('.env').read_text()",
+    ".env": "TOKEN=made-up",
+    "study.py": f"""
+import json, sys
+import gangsched, lists
+
+WORKERS = dict(scheduler=sys.argv[1])
+
+def error():
+    jobs = [dict(submit=0, duration=60, gpus=8)]
+    return gangsched.sweep(jobs, "1x8gpu", plugins=[lists.Lists], **WORKERS).runs[0]["error"]
+
+without_model = error()
+import model
+with_model = error()
+import closer
+{CLOSING}
+print(json.dumps([without_model, with_model, result]))
+""",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.slow_in_ci
+def test_a_worker_gets_only_the_named_and_loaded_modules_and_a_function_shares_them(study):
+    without_model, with_model, never_placed = json.loads(study(BESIDE_AN_UPLOAD))
+    assert "No module named 'model'" in without_model
+    assert "Model beside ['lists.py', 'model.py']" in with_model
+    assert "lists.py:7)" in with_model
+    assert never_placed == [1, 1, 1, 0]
