@@ -154,6 +154,9 @@ def test_activate_starts_a_job_whose_gate_has_opened_outside_the_cluster(policy)
         def pre_enqueue(self, pod):
             return None if Approval.is_given else unresolvable("it is not approved")
 
+        def events_to_register(self):
+            return []
+
     engine, pods = Engine(policy=policy, plugins=[Approval]), make_pods(2, "g").in_group("g").obj()
     engine.apply(NODE, make_pod_group("g").min_count(2).obj(), pods)
     engine.run()

@@ -1,0 +1,197 @@
+"""A gate that reads the clock, or something that the program changes, without declaring it."""
+
+import pytest
+
+from gangsched import Engine, replay_trace
+from gangsched.replay import notes
+from gangsched_framework.api import unresolvable
+from gangsched_framework.durations import DURATION, SECOND
+from gangsched_framework.testing import make_pod, make_pod_group, make_pods
+from tests.scheduler.policies.test_gates import DAY, HOUR, NODE, Clocked, opening_at, replayed, row, starts
+
+EVENING = 18 * HOUR
+
+
+def opens_unannounced(second, **attributes):
+    class Late(Clocked):
+        def pre_enqueue(self, pod):
+            if self.clock.time < second * SECOND and not pod.annotations.get("column.gangsched.dev/free"):
+                return unresolvable("it is too early")
+
+    return type("Late", (Late,), attributes)
+
+
+def warnings_of(replay):
+    return [text for text in replay.summary.get("warnings", ()) if "reads the clock" in text]
+
+
+def job(name, duration=""):
+    pod = make_pod(name).requests(gpu=8)
+    return (pod.annotation(DURATION, duration) if duration else pod).obj()
+
+
+# --- a replay ---------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize(
+    "options",
+    [{"policy": "fifo"}, {"policy": "kube"}, {"policy": "fifo", "until": "30d"}, {"policy": "kube", "idle": False}],
+)
+def test_a_replay_waits_for_a_gate_that_reads_the_clock(options):
+    replay = replayed([row("batch"), row("too large", gpus=16, free=True)], opens_unannounced(EVENING), **options)
+    assert starts(replay) == {"batch": 197 * 330, "too large": None}, "that is the first flush after 18:00"
+    assert not warnings_of(replay)
+
+
+def test_the_wait_counts_from_the_last_change():
+    rows = [row("long", duration=2 * DAY, free=True), row("batch")]
+    assert 3 * DAY <= starts(replayed(rows, opens_unannounced(3 * DAY), policy="fifo"))["batch"] <= 3 * DAY + 330
+
+
+def test_a_far_expiry_of_another_gate_does_not_skip_the_opening():
+    class Weekly:
+        def pre_enqueue(self, pod):
+            return None
+
+        def refusal_expires(self, pods, after):
+            return 7 * DAY * SECOND
+
+    replay = replayed([row("batch")], Weekly, opens_unannounced(EVENING), policy="kube")
+    assert starts(replay) == {"batch": 197 * 330}
+
+
+def test_a_replay_waits_for_a_gate_that_has_opened_without_its_event():
+    class OneAtATime:
+        def __init__(self, args, handle):
+            self.handle = handle
+
+        def pre_enqueue(self, pod):
+            if any(each.node_name for each in self.handle.lister(type(pod)).all()):
+                return unresolvable("another job runs")
+
+        def events_to_register(self):
+            return []
+
+    replay = replayed([row("first", duration=100, gpus=1), row("second", 30, gpus=1)], OneAtATime, policy="fifo")
+    assert starts(replay) == {"first": 0, "second": 360}
+
+
+@pytest.mark.parametrize("options", [{}, {"until": "30d"}, {"mtbf": "5h"}])
+def test_a_replay_gives_up_after_25_hours_with_the_same_figures(options):
+    class Closed:
+        def pre_enqueue(self, pod):
+            return None if pod.annotations.get("column.gangsched.dev/free") else unresolvable("it is too early")
+
+    rows = [row("first", free=True), row("batch")]
+    replay = replayed(rows, opens_unannounced(HOUR + 26 * HOUR), policy="fifo", **options)
+    (warning,) = warnings_of(replay)
+    assert "the plugin Late" in warning
+    assert "refusal_expires" in warning
+    at_once = replayed(rows, type("Late", (Closed,), {}), policy="fifo", **options)
+    assert not warnings_of(at_once)
+    assert replay.whole_jobs == at_once.whole_jobs
+    assert replay.summary | {"warnings": None} == at_once.summary | {"warnings": None}
+
+
+def test_refusal_expires_lets_a_replay_wait_longer_or_not_at_all():
+    assert starts(replayed([row("batch")], opening_at(7 * DAY), policy="fifo")) == {"batch": 7 * DAY}
+    never = replayed([row("batch")], opens_unannounced(7 * DAY, refusal_expires=lambda *_: None), policy="fifo")
+    assert (starts(never), warnings_of(never)) == ({"batch": None}, [])
+
+
+def test_a_note_names_the_declarations_that_spare_a_backlog_its_calls(monkeypatch):
+    monkeypatch.setattr(notes, "_MANY_REFUSALS", 400)
+
+    def advice_and_calls(**declarations):
+        calls, told = [], []
+
+        class Counted(opens_unannounced(HOUR, **declarations)):
+            def pre_enqueue(self, pod):
+                calls.append(pod)
+                return super().pre_enqueue(pod)
+
+        rows = [row(f"j{number}", number * 60, 30, 1, free=number % 2 or "") for number in range(40)]
+        replay_trace(rows, "1x8gpu", policy="fifo", plugins=[Counted], on_note=told.append)
+        return [text for text in told if "Counted" in text or "events_to_register" in text], len(calls)
+
+    (what, remedy), undeclared = advice_and_calls()
+    assert "each event asks Counted" in what
+    assert "refusal_expires" in remedy
+    advice, declared = advice_and_calls(events_to_register=lambda _: [], refusal_expires=lambda *_: HOUR * SECOND)
+    assert advice == []
+    assert declared < undeclared / 2
+
+
+# --- Engine.run -------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("duration", ["", "1h"])
+@pytest.mark.parametrize("declared", [{}, {"events_to_register": lambda _: []}])
+def test_run_names_a_gate_that_reads_the_clock_and_does_not_wait(declared, duration):
+    engine = Engine(plugins=[opens_unannounced(EVENING, **declared)], finish_by_duration=bool(duration))
+    engine.apply(NODE, job("batch", duration))
+    for each in (engine.fork(), engine):
+        each.run()
+        (warning,) = each.warnings
+        assert "the plugin Late holds a job" in warning
+        assert "run_until" in warning
+        assert each.now == 0
+    engine.run_until("18h6m")
+    assert engine.bindings
+
+
+def test_run_waits_for_refusal_expires_once_durations_count():
+    engine = Engine(policy="fifo", plugins=[opening_at(EVENING)], finish_by_duration=True)
+    engine.apply(NODE, job("batch", "1h"))
+    engine.run()
+    assert (engine.now, engine.warnings) == ((EVENING + HOUR) * SECOND, [])
+
+
+class Approval:
+    is_given, calls = False, 0
+
+    def pre_enqueue(self, pod):
+        self.calls += 1
+        return None if self.is_given else unresolvable("it is not approved")
+
+
+@pytest.mark.parametrize("policy", ["kube", "drf"])
+def test_a_second_run_finds_a_gate_that_the_program_has_opened(policy):
+    gate = Approval()
+    engine = Engine(policy=policy, plugins=[gate])
+    engine.apply(
+        NODE, make_pod("p").obj(), make_pod_group("g").min_count(2).obj(), make_pods(2, "g").in_group("g").obj()
+    )
+    engine.run()
+    assert (engine.bindings, engine.warnings) == ({}, [])
+    gate.is_given = True
+    engine.run()
+    assert (len(engine.bindings), engine.now) == (3, 0)
+
+
+def test_a_run_after_each_submission_does_not_ask_a_declared_gate_about_its_backlog():
+    gate = type("Declared", (Approval,), {"events_to_register": lambda _: []})()
+    engine = Engine(policy="fifo", plugins=[gate])
+    for number in range(20):
+        engine.apply(job(f"p{number}"))
+        engine.run()
+    assert gate.calls == 20 + 1, "the first run checks whether the gate reads the clock"
+
+
+def test_a_gate_that_begins_to_read_the_clock_is_named():
+    class Mixed(Clocked):
+        def pre_enqueue(self, pod):
+            if pod.name == "banned" or self.clock.time < EVENING * SECOND:
+                return unresolvable("not now")
+
+        def events_to_register(self):
+            return []
+
+    engine = Engine(plugins=[Mixed])
+    engine.apply(NODE, job("banned"))
+    engine.run()
+    assert engine.warnings == []
+    engine.apply(job("batch"))
+    engine.run()
+    assert "the plugin Mixed" in engine.warnings[0]
