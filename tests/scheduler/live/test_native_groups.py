@@ -26,6 +26,16 @@ def test_the_host_writes_the_bindings_and_group_conditions_that_kube_scheduler_w
         assert ["{type}={status} {reason}@{observedGeneration}: {message}".format(**c) for c in written] == conditions
 
 
+def test_a_very_deep_tree_stops_no_other_pod():
+    def group(level):
+        spec = {"parentCompositePodGroupName": f"c{level + 1}", "schedulingPolicy": {"gang": {"minGroupCount": 1}}}
+        return manifest("scheduling.k8s.io/v1beta1", "CompositePodGroup", f"c{level}", spec=spec)
+
+    live = SteppedHost(*nodes(1), *map(group, range(65)), pod("loose"))
+    assert live.settle() == {"loose": "n1"}
+    assert "is ignored: its tree would have more than 64 levels" in str(live.first_warnings)
+
+
 @pytest.mark.parametrize("parents", [{"a": "a"}, {"a": "b", "b": "a"}])
 def test_groups_that_are_their_own_ancestors_stop_no_other_pod(parents):
     def group(kind, name, parent, **gang):

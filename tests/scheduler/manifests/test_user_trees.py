@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import Engine
+from gangsched import Engine, make_node
 from gangsched.kinds import CustomKind, Tree, WorkloadKind, as_tree
 from gangsched_framework.errors import ConfigurationError, PluginError
 from tests.grove_manifests import RACK, loaded, nodes, pod_spec, priority_class, ran, trees
@@ -80,3 +80,36 @@ def test_a_child_without_pods_is_left_out_and_holds_nothing_up():
 
     engine = ran(stages(), *nodes(1), plugins=[WithIdleRole])
     assert (len(engine.bindings), trees(engine)) == (1, {"x": ("", 1, ""), "work": ("x", 1, "")})
+
+
+class Nested(WorkloadKind):
+    """One role below ``levels`` composite groups. Only the root has a minimum."""
+
+    api, kind = "example.com/v1", "Nested"
+
+    def expand(self, workload):
+        tree = Tree("leaf", workload.role("work", {"spec": workload.spec["pod"]}, 2, "spec"), 0)
+        for level in range(1, workload.spec["levels"]):
+            tree = Tree(f"inner-{level}", [tree], 0)
+        return as_tree(workload, Tree("top", [tree], workload.spec["minimum"]))
+
+
+def with_nested(levels, minimum):
+    engine = Engine(plugins=[Nested])
+    spec = {"levels": levels, "minimum": minimum, "pod": {"containers": [{"name": "main", "image": "x"}]}}
+    engine.apply({"apiVersion": Nested.api, "kind": Nested.kind, "metadata": {"name": "job"}, "spec": spec})
+    engine.apply(make_node("n").capacity(cpu=1).obj())
+    engine.run()
+    return engine
+
+
+@pytest.mark.parametrize(("minimum", "of_each_group"), [(1, 1), (0, None)])
+def test_a_minimum_of_0_is_1_below_a_gang(minimum, of_each_group):
+    engine = with_nested(levels=2, minimum=minimum)
+    assert [group.minimum for group in engine.cluster.groups.values()] == [of_each_group] * 3
+    assert len(engine.bindings) == 2
+
+
+def test_a_very_deep_tree_is_refused_by_its_name():
+    with pytest.raises(PluginError, match="the tree top has more than 64 levels"):
+        with_nested(levels=1500, minimum=1)
