@@ -89,6 +89,15 @@ def test_refused_manifests_leave_the_engine_as_it_was(order, tmp_path):
     assert (engine.bindings, len(engine.cluster.groups)) == ({"default/loose": "n"}, 0)
 
 
+def test_refused_objects_leave_the_engine_as_it_was():
+    engine = Engine()
+    with pytest.raises(InputError, match=REFUSED):
+        engine.apply(chain(65))
+    engine.apply(NODE, LOOSE)
+    engine.run()
+    assert (engine.bindings, len(engine.cluster.groups)) == ({"default/loose": "n"}, 0)
+
+
 def test_a_long_ring_of_parents_is_refused_and_a_short_one_is_not():
     def ring(size):
         return [make_composite_pod_group(f"c{at}").parent(f"c{(at + 1) % size}").obj() for at in range(size)]
