@@ -7,6 +7,9 @@ selector that names hosts or racks makes almost every node a class of its own.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import reduce
+
+import numpy as np
 
 from gangsched_framework.columns import Mask
 from gangsched_framework.matching.selectors import NAME_FIELD, NodeTerm, Test, compile_node_terms
@@ -25,24 +28,23 @@ def required_mask(spec: PodSpec, classes: NodeClasses) -> Mask:
 
 def any_term_mask(terms: Iterable[NodeTerm], classes: NodeClasses) -> Mask:
     """The nodes for which ``matches_any`` holds."""
-    mask = classes.every(False)
-    for term in terms:
-        mask |= term_mask(term, classes)
-    return mask
+    masks = [term_mask(term, classes) for term in terms]
+    return reduce(np.logical_or, masks) if masks else classes.every(False)
 
 
 def term_mask(term: NodeTerm, classes: NodeClasses) -> Mask:
     """The nodes for which ``term.matches`` holds."""
     if term.empty or term.errors:
         return classes.every(False)
-    mask = classes.every(True)
-    for requirement, test in zip(term.expressions, term.tests, strict=True):
-        mask &= _requirement_mask(requirement, test, classes.label(requirement.key))
+    masks = [
+        _requirement_mask(requirement, test, classes.label(requirement.key))
+        for requirement, test in zip(term.expressions, term.tests, strict=True)
+    ]
     for key, value, must_equal in term.fields:
         # Fields other than the name are unknown and read as the empty text.
         equal = classes.names.among((value,)) if key == NAME_FIELD else classes.every(value == "")
-        mask &= equal if must_equal else ~equal
-    return mask
+        masks.append(equal if must_equal else ~equal)
+    return reduce(np.logical_and, masks)
 
 
 def _requirement_mask(requirement: Requirement, test: Test, column: LabelColumn) -> Mask:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 
 import numpy as np
 from numpy.typing import NDArray
@@ -96,7 +97,7 @@ class ColumnParts:
     @classmethod
     def of(cls, slots: Sequence[Slot], rows: int) -> ColumnParts:
         """The parts of ``slots`` alone."""
-        return cls(StaticPart(np.ones(rows, np.bool_), np.zeros(rows, np.int64)), (), (), (), (), (), 0).plus(slots)
+        return _no_parts(rows).plus(slots)
 
     def plus(self, slots: Sequence[Slot]) -> ColumnParts:
         """A copy that includes the parts of ``slots``."""
@@ -127,3 +128,9 @@ class ColumnParts:
         same = opened is self.fixed.opened and static is self.fixed.static
         fixed = self.fixed if same else StaticPart(opened, static)
         return ColumnParts(fixed, guards, filters, scores, domains, relative, largest)
+
+
+@lru_cache(maxsize=4)
+def _no_parts(rows: int) -> ColumnParts:
+    """The parts of a column without plugins. All columns start from them, because ``plus`` writes to no array."""
+    return ColumnParts(StaticPart(np.ones(rows, np.bool_), np.zeros(rows, np.int64)), (), (), (), (), (), 0)
