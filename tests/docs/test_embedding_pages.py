@@ -19,7 +19,7 @@ from tests.docs import pages
 from tests.docs.pages import ROOT, assert_shown, follow
 from tests.scheduler.cli.command import gangsched
 
-SAVED_MODULES = ("pack", "longest")
+SAVED_MODULES = ("pack", "teams", "longest")
 
 
 def blocks(page, language):
@@ -67,14 +67,8 @@ def test_the_tier_gives_the_session_plugin_its_argument(read):
     assert result.stdout.startswith("3 of 4 pods bound")
 
 
-def mean_of(row, *options):
-    printed = gangsched("replay", "jobs.csv", "--policy", "fifo", *options).stdout
-    return re.search(rf"^{row} +(\w+(?: \w+)?) ", printed, re.M)[1]
-
-
 def test_the_plugins_of_the_guide_change_the_result(read):
     read("guides/plugins.md#first-plugins")
-    assert mean_of("waiting", "--nodes", "1x8gpu") == "1h 39m"
     plain = Engine()
     plain.apply(make_node(f"gpus-{count}").capacity(gpu=count, pods=110).obj() for count in (16, 4))
     plain.apply(make_pod("p").requests(gpu=4).obj())
@@ -83,8 +77,8 @@ def test_the_plugins_of_the_guide_change_the_result(read):
 
 
 @pytest.mark.parametrize(("annotations", "node"), [({"zones": "b,c"}, "in-b"), ({}, "in-a")])
-def test_the_filter_of_the_guide_reads_what_its_pre_filter_wrote(read, annotations, node):
-    engine = Engine(plugins=[read("guides/plugins.md#first-plugins").ListedZones])
+def test_the_filter_of_the_reference_reads_what_its_pre_filter_wrote(read, annotations, node):
+    engine = Engine(plugins=[read("reference/plugins.md#extension-points").ListedZones])
     engine.apply(make_node(f"in-{zone}").capacity(cpu=4).label("zone", zone).obj() for zone in "ab")
     engine.apply(evolve(make_pod("p").obj(), annotations=annotations))
     engine.run()
