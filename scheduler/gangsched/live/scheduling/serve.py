@@ -25,6 +25,7 @@ from gangsched.live.scheduling.lease import Lease
 from gangsched.live.scheduling.setup import Setup
 from gangsched.live.scheduling.writer import Writer
 from gangsched.notes import as_warning
+from gangsched.redaction.plugin_arguments import without_secret_arguments
 from gangsched_framework.errors import PluginError
 
 _DRAIN_SECONDS = 10
@@ -66,7 +67,7 @@ def serve(client: Client, setup: Setup, lease: Lease | None, limit: RateLimit, s
                 started = True
             elif not started and not (error.code and error.transient and failures < _RETRIES_AT_START):
                 raise
-            setup.tell(as_warning(f"the scheduler is starting again after: {error}"))
+            setup.tell(as_warning(f"the scheduler is starting again after: {without_secret_arguments(str(error))}"))
         failures = 1 if started and time.monotonic() - began > 60 else failures + 1
         setup.health.report("starting again")
         stop.wait(backoff(failures + 2, 8))
