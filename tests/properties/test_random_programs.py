@@ -289,6 +289,50 @@ def calls_on_trees(seed):
     yield from READS.items()
 
 
+def victims(draw, name):
+    """Draw a job of lower priority than every tree."""
+    group = make_pod_group(name).min_count(draw.choice((1, 2))).priority(-1).disruption(draw.choice(("all", "single")))
+    pods = make_pods(2, name).requests(gpu=draw.choice((1, 3))).priority(-1)
+    match draw.choice(("pods", "gang", "gang", "placed gang")):
+        case "pods":
+            return pods.obj()
+        case "gang":
+            return [group.obj(), *pods.in_group(name).obj()]
+        case _:
+            return [group.obj(), *pods.requests(gpu=0, cpu=0).in_group(name).node(draw.choice(NODES)).obj()]
+
+
+def edit_of_victim(draw, objects):
+    """Draw a change of a job that the waiting trees could evict."""
+    pod = draw.choice([each for each in objects if isinstance(each, Pod)])
+    edits = {
+        f"delete {pod.name}": lambda program: program.engine.delete(pod),
+        f"finish {pod.name}": lambda program: program.engine.finish(f"pod/{pod.name}"),
+        f"evict {pod.name}": lambda program: program.engine.evict(f"pod/{pod.name}"),
+        f"delete {objects[0].name}": lambda program: program.engine.delete(objects[0]),
+        f"raise {objects[0].name}": lambda program: program.engine.apply(evolve(objects[0], priority=9)),
+    }
+    return draw.choice(list(edits.items()))
+
+
+def calls_beside_victims(seed):
+    """Trees pile up beside jobs of lower priority, and the program changes those before it reads the messages."""
+    draw = Random(seed)
+    low = []
+    for number in range(CALLS // 2):
+        if number % 3 == 0:
+            low.append(victims(draw, f"low{number}"))
+            yield f"apply low{number}", lambda program, objects=low[-1]: program.engine.apply(objects)
+        tree = job(draw, f"j{number}", ("tree",), priorities=(0, 0, 5))
+        yield f"apply j{number}", lambda program, objects=tree: program.engine.apply(objects)
+        yield wait(draw)
+        if draw.random() < 0.5:
+            yield edit_of_victim(draw, draw.choice(low[-3:]))
+        if draw.random() < 0.3:
+            yield from list(READS.items())[:2]
+    yield from READS.items()
+
+
 def outcome(call, program):
     try:
         return call(program)
@@ -321,6 +365,12 @@ def test_every_value_is_as_if_each_retry_had_run(seed, tmp_path):
 @pytest.mark.parametrize("seed", seeds(6, 120))
 def test_edits_of_waiting_trees_are_as_if_each_retry_had_run(seed, tmp_path):
     compare(seed, tmp_path, calls_on_trees)
+
+
+@pytest.mark.quick(seeds=[0])
+@pytest.mark.parametrize("seed", seeds(4, 100))
+def test_edits_of_possible_victims_are_as_if_each_retry_had_run(seed, tmp_path):
+    compare(seed, tmp_path, calls_beside_victims)
 
 
 @pytest.mark.quick(only=[])

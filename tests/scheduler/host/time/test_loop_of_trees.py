@@ -24,8 +24,22 @@ def cluster(**options):
     return engine
 
 
-def test_an_arrival_costs_no_cycle_for_each_waiting_tree():
+def low_gang():
+    """It goes as a whole, and runs on both nodes."""
+    group = make_pod_group("low").min_count(2).priority(-1).disruption("all").obj()
+    pods = [make_pod(f"low-{at}").requests(gpu=4).priority(-1).in_group(group).node(f"n{at}").obj() for at in (0, 1)]
+    return [group, *pods]
+
+
+LOWER = {"nothing": [], "a pod": [make_pod("low").priority(-1).node("n0").obj()], "a gang": low_gang()}
+
+
+@pytest.mark.parametrize("lower", LOWER)
+def test_an_arrival_costs_no_cycle_for_each_waiting_tree(lower):
     engine, cycles = cluster(), []
+    engine.apply(LOWER[lower])
+    if lower == "a gang":  # or the first tree would evict it
+        engine.apply(make_pod("high").requests(gpu=4).node("n0").obj())
     Inspector(engine.core).before_each_cycle(cycles.append)
     for number in range(30):
         engine.run_until(f"{5 * number}m")
@@ -70,6 +84,30 @@ def shown_after(change, **options):
 def test_a_read_after_a_change_shows_the_last_retry_before_it(change, release):
     expected = shown_after(CHANGES[change], emulated_version=release, accelerators=False)
     assert shown_after(CHANGES[change], emulated_version=release) == expected
+
+
+CHANGES_OF_VICTIMS = {
+    "it loses a pod": lambda engine: engine.delete("low-0"),
+    "it ends": lambda engine: engine.finish("low"),
+    "it loses its group": lambda engine: engine.delete(low_gang()[0]),
+    "it gets a higher priority": lambda engine: engine.apply(evolve(low_gang()[0], priority=9)),
+}
+
+
+@pytest.mark.quick(only=["1.38-it loses a pod"])
+@pytest.mark.parametrize("change", CHANGES_OF_VICTIMS)
+@pytest.mark.parametrize("release", ["1.37", "1.38"])
+def test_a_read_after_a_change_of_a_victim_shows_the_last_retry_before_it(change, release):
+    def shown(**options):
+        engine = cluster(emulated_version=release, **options)
+        high = [make_pod(f"high-{node}").requests(gpu=4).node(node).obj() for node in ("n0", "n1")]
+        engine.apply(low_gang(), high, tree("job"))  # without the whole gang, the first child would fit
+        engine.run_until("8m")
+        CHANGES_OF_VICTIMS[change](engine)
+        groups = {key: group.conditions for key, group in engine.cluster.groups.items()}
+        return {key: pod.status for key, pod in engine.cluster.pods.items()}, groups, engine.queue_state()
+
+    assert shown() == shown(accelerators=False)
 
 
 def test_a_forecast_keeps_its_start_with_few_cycles(monkeypatch):
