@@ -207,6 +207,8 @@ class _Counting:
 class _Scoped(_Counting):
     """One that declares the scope of its verdicts."""
 
+    __module__ = "gangsched_plugins.fake"  # while a gang fills up, the queue trusts only a built-in gate's hint
+
     @property
     def pre_enqueue_scope(self) -> str:
         return SCOPES[self.name]

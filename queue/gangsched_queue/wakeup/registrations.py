@@ -7,6 +7,7 @@ from typing import Protocol
 
 from gangsched_framework.events import Action, ClusterEvent, ClusterEventWithHint, Resource
 from gangsched_framework.interface import PreEnqueuePlugin, Sortable
+from gangsched_framework.runtime.in_tree import is_in_tree
 
 
 class QueueFramework(Protocol):
@@ -59,8 +60,13 @@ class Registrations:
         """The plugins that registered ``MEMBER_ADD``."""
         self.arrival_is_global = bool(self.of_arrival.everywhere)
         """Whether the arrival of a member may help pods of other trees."""
-        self.arrival_gates = frozenset(() if self.arrival_is_global else self.of_arrival.plugins)
-        """The plugins that registered ``MEMBER_ADD``; empty if the event may also help pods of other trees."""
+        gates = [gate for framework in frameworks.values() for gate in framework.pre_enqueue_plugins]
+        users_gates = {gate.name for gate in gates if not is_in_tree(gate)}
+        self.arrival_gates = frozenset(() if self.arrival_is_global else self.of_arrival.plugins) - users_gates
+        """The gates whose hint answers Queue to each arrival in their tree. A user's hint may answer Skip.
+
+        It is empty if the event may also help pods of other trees.
+        """
 
     def of_profile(self, scheduler_name: str, event: ClusterEvent) -> Interested | None:
         """Plugins of one profile that registered the event; None when there is no such profile."""

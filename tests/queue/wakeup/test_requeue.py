@@ -211,5 +211,8 @@ def test_a_deleted_member_that_was_pending_no_longer_lets_its_tree_skip_the_back
 def test_an_event_stays_within_a_tree_only_if_all_of_the_plugins_registrations_say_so(within_tree, in_one_profile):
     registered = [ClusterEventWithHint(NODE_ADD, within_tree=each) for each in within_tree]
     by_profile = [registered] if in_one_profile else [[each] for each in registered]
-    frameworks = {f"profile-{at}": SimpleNamespace(registrations={FIT: each}) for at, each in enumerate(by_profile)}
+    frameworks = {
+        f"profile-{at}": SimpleNamespace(registrations={FIT: each}, pre_enqueue_plugins=[])
+        for at, each in enumerate(by_profile)
+    }
     assert Registrations(frameworks).of_any(NODE_ADD).plugins == {FIT: all(within_tree)}
