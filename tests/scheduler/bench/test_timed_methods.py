@@ -85,8 +85,8 @@ def test_proportion_is_charged_with_its_water_filling(monkeypatch):
     assert sum(row.cpu_seconds for row in timer.rows() if row.plugin == "Proportion") == len(seconds) > 0
 
 
-@pytest.mark.quick(only=["nodes_near"])
-@pytest.mark.parametrize("name", ["nodes_near", "free_space", "far_reaching", "entitlements"])
+@pytest.mark.quick(only=["row_kinds"])
+@pytest.mark.parametrize("name", ["row_kinds", "free_space", "far_reaching", "entitlements"])
 def test_a_plugins_own_helper_is_not_wrapped(name):
     body = {name: cache(lambda self: ()), "filter": lambda self, *_: getattr(self, name).cache_clear()}
     timer = PluginTimer()
