@@ -304,3 +304,65 @@ def test_a_users_column_key_may_tell_waiting_pods_apart_later():
     engine.run_until("40m")
 
     assert "another rack" in engine.cluster.pods["default/p4"].condition("PodScheduled").message
+
+
+def nominee(name, cpu="1", **spec):
+    """A pod that keeps its nomination to n0, because it neither fits anywhere nor looks for victims."""
+    made = pod(name, cpu, priority=9, preemptionPolicy="Never", nodeSelector={"no": "node"}, **spec)
+    return made | {"status": {"nominatedNodeName": "n0"}}
+
+
+def test_equal_pods_also_fail_as_one_beside_a_nominated_pod():
+    engine, reports = backlog(50), []
+    engine.run_until(engine.now + 20 * SECOND, lambda: engine.apply(nominee("first")))
+    engine.on_report.append(reports.append)
+
+    engine.run_until(engine.now + 20 * SECOND, lambda: engine.finish("p000"))
+
+    assert not engine.bindings
+    assert {each.entity for each in reports} == {"pod/default/p001"}
+
+
+def test_the_affinity_of_a_nominated_pod_tells_equal_pods_apart():
+    """All fail for lack of CPU, but only the pod that the nominee tolerates can make room."""
+    engine = Engine(idle=True)
+    engine.apply(with_meta(node("n0", "2"), labels={HOSTNAME: "n0"}), pod("old", "2", priority=9, nodeName="n0"))
+    # As upstream, the filter that sees the nominee's terms is skipped for a pod without terms of its own.
+    term = {"labelSelector": {"matchLabels": {"app": "none"}}, "topologyKey": HOSTNAME}
+    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    engine.apply(*(relabelled(pod(f"p{at}", priority=5, affinity=affinity), app) for at, app in enumerate("xxy")))
+    engine.run_until("20m")
+
+    engine.finish("pod/old")
+    engine.apply(nominee("first", affinity=NEVER_WITH_X), pod("low", priority=0, nodeName="n0"))
+    engine.run_until("21m")
+
+    assert engine.evicted == {"default/low": "pod/default/p2"}
+
+
+def play_preemptions(seed, **options):
+    """Gangs and pods preempt, and their victims' replacements wait beside the nominations."""
+    rng, engine, seen = Random(seed), Engine(**options), []
+    runner = {"apiVersion": "example.com/v1", "kind": "Runner", "controller": True}
+    engine.apply(*(with_meta(node(f"n{at}", "4"), labels={HOSTNAME: f"n{at}"}) for at in range(4)))
+    for at in range(24):
+        made = relabelled(pod(f"p{at}", rng.choice("12"), priority=rng.choice((0, 0, 1))), rng.choice("xy"))
+        engine.apply(with_meta(made, ownerReferences=[runner | {"name": f"p{at}", "uid": f"p{at}"}]))
+    for at in range(10):
+        engine.run_until(engine.now + rng.choice((1, 5, 30)) * SECOND)
+        spec = {"priority": 5} | rng.choice(({}, {}, {"affinity": NEVER_WITH_X}))
+        name = f"g{at}"
+        gang = group(name, 2)
+        gang["spec"]["priority"] = 5
+        members = [pod(f"{name}-{each}", "2", name, **spec) for each in range(2)]
+        engine.apply(rng.choice(([gang, *members], [pod(name, "3", **spec)], [nominee(name)])))
+        engine.run_until(engine.now + rng.choice((1, 12)) * SECOND)
+        engine.finish(rng.choice(sorted(engine.bindings)))
+        seen.append(dict(engine.bindings))
+    assert engine.evicted
+    return seen, list(engine.evicted), {key: each.status for key, each in engine.cluster.pods.items()}
+
+
+@pytest.mark.parametrize("seed", seeds(2, 60))
+def test_pods_that_wait_beside_preemptors_end_as_without_accelerators(seed):
+    assert play_preemptions(seed, idle=True) == play_preemptions(seed, accelerators=False)
