@@ -15,7 +15,7 @@ from gangsched.manifests.reading.context import Defaults
 from gangsched.manifests.reading.decoder import Decoder, label_of
 from gangsched.manifests.writing.parts import Json, Writable
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
-from gangsched_framework.objects import KUBE_GROUP_API, Group, Node, Pod, PriorityClass
+from gangsched_framework.objects import KUBE_GROUP_API, POD_GROUP, Group, Node, Pod, PriorityClass
 from gangsched_framework.quantity import round_up_to_milli
 
 Path = tuple[Step, ...]
@@ -58,7 +58,7 @@ def _excused(obj: Writable, read: Any) -> Iterator[Path]:
             yield ("status", "allocated")
     elif isinstance(obj, Group):
         yield from [("workload_name",), ("default_policy",)]
-        if obj.since_1_38 is None:
+        if obj.since_1_38 is None or obj.kind == POD_GROUP:  # a PodGroup of an older checkpoint has False
             yield ("since_1_38",)
         if obj.workload and read.labels == {VOLCANO_JOB_NAME: obj.workload[1], **obj.labels}:
             yield ("labels",)
