@@ -80,6 +80,7 @@ _CLUES = (
 Each begins with plain letters, which ``re`` finds many times faster than any of the forms, or than all clues at once.
 """
 _CLUES_OF_TOKENS = tuple(rf"{prefix}(?<![a-zA-Z\d-]{prefix})(?=[\w.-]{{16}})" for prefix in TOKEN_PREFIXES)
+_WITHOUT_HEX = str.maketrans("", "", "0123456789abcdef")
 
 
 @lru_cache(maxsize=4096)
@@ -133,14 +134,19 @@ def _is_token(text: str) -> bool:
 
 def suspects(texts: Sequence[str]) -> set[str]:
     """Return the texts that ``without_sure_credentials`` may change. It would take too long over a large table."""
-    lowered = [text.lower() for text in texts]
-    positions = {*_positions_with(_CLUES, lowered), *_positions_with(_CLUES_OF_TOKENS, texts)}
-    return {texts[position] for position in positions}
-
-
-def _positions_with(clues: Iterable[str], texts: Sequence[str]) -> Iterator[int]:
     lines = "\n".join(texts)
+    lowered = lines.encode(errors="surrogatepass").lower().decode(errors="surrogatepass")  # str.lower may lengthen it
+    # Most cells of a column differ only in numbers and hashes. What is left without those rules out most clues at once.
+    outlines = "\n".join(set(lowered.translate(_WITHOUT_HEX).split("\n")))
+    starts = [*_starts_of(_CLUES, lowered, outlines), *_starts_of(_CLUES_OF_TOKENS, lines, outlines)]
+    if not starts:
+        return set()
     ends = list(accumulate(len(text) + 1 for text in texts))
+    return {texts[bisect_right(ends, start)] for start in starts}
+
+
+def _starts_of(clues: Iterable[str], lines: str, outlines: str) -> Iterator[int]:
     for clue in clues:
-        for found in re.finditer(clue, lines):
-            yield bisect_right(ends, found.start())
+        plain_start = re.split(r"[.(\[\\]", clue)[0]
+        if plain_start.lower().translate(_WITHOUT_HEX) in outlines:
+            yield from (found.start() for found in re.finditer(clue, lines))

@@ -102,6 +102,14 @@ def test_a_text_loses_only_its_credential():
     assert found == expected
 
 
+def test_the_search_of_a_column_misses_no_kind_of_token():
+    prefixes = "hf_ ghs_ github_pat_ glpat- sk_live_ rk_test_ xoxb- ASIA AIza ya29. eyJ npm_ pypi-Ag nvapi- dckr_pat_"
+    tokens = [prefix + KEY * 2 for prefix in (*prefixes.split(), "hvs.", "SG.", "sk-")]
+    names = "passphrase pwd pw psk secret credentials bearer cookie jwt token apiKey access_key auth private_key pat"
+    options = [f"--{name}={KEY}" for name in names.split()]
+    assert [cell for cell in (*tokens, *options) if not replacements("note", [cell])] == []
+
+
 def test_harmless_cells_stay_whole():
     assert {column: lost for column, cells in HARMLESS.items() if (lost := replacements(column, cells))} == {}
 
