@@ -1,4 +1,4 @@
-"""Works out the pod templates that a dumped service has once a manifest is applied.
+"""Works out the pod templates and the settings that a dumped service has once a manifest is applied.
 
 The workload's records tell which fields others have added. Without a record, no guess can be right: a sidecar that the
 author has removed and one that a webhook has injected give the same input, and opposite results. So the caller chooses
@@ -9,12 +9,19 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from copy import deepcopy
-from enum import Enum, auto
+from enum import Flag, auto
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gangsched.manifests.dumps.fields_of_others import FieldsOfOthers
-from gangsched.manifests.dumps.template_fields import FieldPath, may_be_filled_in, stated_fields
+from gangsched.manifests.dumps.template_fields import (
+    STRATEGIES,
+    FieldPath,
+    may_be_filled_in,
+    merged_fields,
+    stated_fields,
+    stated_settings,
+)
 from gangsched.manifests.reading.context import Context
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig, items_at
@@ -30,15 +37,24 @@ _OF_RESTARTS = ("kubectl.kubernetes.io/restartedAt", "reloader.stakater.com/", "
 """These begin the annotations and variables with which kubectl and Reloader restart a service."""
 
 
-class Reading(Enum):
-    """What becomes of the fields that only the cluster has, if no record tells who wrote them."""
+class Reading(Flag):
+    """What becomes of the fields that only the cluster has, if no record tells who wrote them.
 
-    ADDED = auto()
+    A reading of the templates combines with those of the settings.
+    """
+
+    ADDED = 0
     """Others have added them, so they stay."""
     REMOVED = auto()
-    """The author has removed them."""
+    """The author has removed those of the templates."""
     MIXED = auto()
     """The worst mix of both. A removed field starts a rollout, whose pods lose the tolerations and keep the rest."""
+    STRATEGY_REMOVED = auto()
+    PAUSE_REMOVED = auto()
+
+
+READING_WITHOUT = {**dict.fromkeys(STRATEGIES, Reading.STRATEGY_REMOVED), "paused": Reading.PAUSE_REMOVED}
+"""The reading in which the author has removed a setting. ``updates.py`` assumes that ``replicas`` stays."""
 
 
 @frozen
@@ -55,6 +71,36 @@ def of_manifest(
     context: Context, stored: Raw, written: Raw, of_others: FieldsOfOthers | None, reading: Reading
 ) -> NewTemplate:
     """Apply ``written`` to the ``stored`` workload, whose record is ``of_others``."""
+    if of_others is not None and of_others.has_settings:
+        # The settings come first, since a gang's minimum is valid only with the replicas that stay.
+        of_settings = evolve(of_others, paths=of_others.paths & stated_settings(stored))
+        return _with_templates(context, stored, merged(written, stored, of_settings), of_others, reading)
+    with_settings, doubts = _with_unrecorded_settings(stored, written, of_others, reading)
+    new = _with_templates(context, stored, with_settings, of_others, reading)
+    return evolve(new, doubts=(*new.doubts, *doubts))
+
+
+def _with_unrecorded_settings(
+    stored: Raw, written: Raw, of_others: FieldsOfOthers | None, reading: Reading
+) -> tuple[Raw, list[str]]:
+    """Return the manifest with the strategy and the pause that stay in this reading, and the parts in doubt."""
+    is_server_side = of_others is None or of_others.is_server_side  # that way keeps more
+    settings = {field for field in stated_settings(stored) if field[0] in READING_WITHOUT}
+    defaults = {field for field in settings if may_be_filled_in(stored, field) or dig(stored, "spec", *field) is False}
+
+    def keeping(fields: set[FieldPath]) -> Raw:
+        return merged(written, stored, FieldsOfOthers(frozenset(fields), is_server_side))
+
+    in_doubt = stated_settings(keeping(settings)) - stated_settings(written) - defaults
+    if not in_doubt:
+        return written, []
+    kept = {field for field in settings if READING_WITHOUT[field[0]] not in reading}
+    return keeping(kept), [".".join(part) for part in _parts(in_doubt, written)]
+
+
+def _with_templates(
+    context: Context, stored: Raw, written: Raw, of_others: FieldsOfOthers | None, reading: Reading
+) -> NewTemplate:
     if of_others is not None:
         return _applied(context, stored, written, of_others.paths, is_server_side=of_others.is_server_side)
     of_tools = _fields_of_tools(stored)
@@ -68,9 +114,9 @@ def of_manifest(
     if not parts or not _is_valid(context, added.manifest) or _rolls_out_alike(context, stored, added, removed):
         return removed
     doubts = tuple(map(_name_of, parts))
-    if reading is Reading.REMOVED:
+    if Reading.REMOVED in reading:
         return NewTemplate(removed.manifest, removes_field=True, doubts=doubts)
-    if reading is Reading.MIXED and len(parts) > 1:
+    if Reading.MIXED in reading and len(parts) > 1:
         demands = {field for field in possible if "tolerations" not in field}
         return NewTemplate(_applied(context, stored, written, demands).manifest, removes_field=True, doubts=doubts)
     return NewTemplate(added.manifest, added.removes_field, doubts)
@@ -128,7 +174,7 @@ def _of_replaced_container(stored: Raw, written: Raw) -> set[FieldPath]:
 
 def _parts(fields: Collection[FieldPath], written: Raw) -> list[FieldPath]:
     """The largest parts that hold these fields and that the manifest lacks whole, such as a container or a probe."""
-    in_manifest = with_parents(stated_fields(written))
+    in_manifest = with_parents(merged_fields(written))
     return sorted({min(with_parents([field]) - in_manifest, key=len) for field in fields})
 
 

@@ -60,7 +60,7 @@ def stuck(answer):
 
 
 def doubts(answer):
-    return [line for line in answer.document()["not_judged"] if "only the cluster's template" in line]
+    return [line for line in answer.document()["not_judged"] if "only the cluster's workload" in line]
 
 
 @pytest.mark.parametrize(("free_cpu", "is_stuck"), [("50m", True), ("100m", False)])
@@ -79,7 +79,7 @@ def test_the_new_pods_need_room_for_the_sidecar_of_others(free_cpu, is_stuck):
     ],
 )
 def test_a_verdict_that_depends_on_the_writer_is_refused(stored, written, free_cpu, part):
-    with pytest.raises(InputError, match=f"{WEB}: only the cluster's template has {part}, .*{REFUSAL}"):
+    with pytest.raises(InputError, match=f"{WEB}: only the cluster's workload has {part}, .*{REFUSAL}"):
         checked(stored, written, free_cpu)
 
 
@@ -188,7 +188,7 @@ def test_a_checkpoint_of_2_1_0_has_only_the_paths_and_names_ports_otherwise():
     ports = ("template", "spec", "containers", "main", "ports")
     text = json.dumps([(*ports, "0", "containerPort"), (*ports, "metrics", "name")])
     expected = frozenset([(*ports, "80", "containerPort"), (*ports, "90", "name")])
-    assert FieldsOfOthers.parse(text, stored) == FieldsOfOthers(expected, is_server_side=False)
+    assert FieldsOfOthers.parse(text, stored) == FieldsOfOthers(expected, is_server_side=False, has_settings=False)
 
 
 def test_a_dump_drops_the_name_of_a_port_which_removes_nothing():
