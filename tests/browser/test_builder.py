@@ -11,11 +11,12 @@ import yaml
 from playwright.sync_api import expect
 
 from gangsched import Engine
+from tests.rollout_manifests import deployment, nodes
 from tests.scheduler.builder.dumps import dumped_node, kubectl_get, node_with_owned_pod, running_gang, running_pod
-from tests.scheduler.builder.scenarios import row
+from tests.scheduler.builder.scenarios import imported, preset, row
 from tests.scheduler.builder.serving import serving
 from tests.scheduler.builder.trees import tree_with
-from tests.scheduler.why.manifests import pod
+from tests.scheduler.why.manifests import as_list, pod
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -448,6 +449,76 @@ def test_new_members_take_the_class_the_policy_and_the_workload_of_an_imported_t
     page.get_by_label("Parent").select_option(label="job")
     expect(page.locator("#tree .forest > li")).to_have_count(1)
     expect(caption(page)).to_have_text("Result: 5 of 5 pods bound")
+
+
+@pytest.mark.slow
+def test_a_new_group_gets_the_class_of_its_tree_when_the_edited_priority_is_cleared(page):
+    paste_text(page, tree_with(of_all={"priorityClassName": "high"}))
+    click(page, "Result")
+    choose(page, "job")
+    enter(page, "Priority of the tree", "5")
+    click(page, "+ PodGroup", within=".form")
+    expect(caption(page)).to_have_text("Result: 3 of 3 pods bound")
+    enter(page, "Priority of the tree", "")
+    expect(page.get_by_label("Priority of the tree")).to_have_attribute("placeholder", "1000")
+    expect(page.locator(".entry.kind-composite")).to_contain_text("priority 1000")
+    expect(caption(page)).to_have_text("Result: 3 of 3 pods bound")
+
+
+@pytest.mark.slow
+def test_a_group_that_only_passes_through_a_tree_keeps_its_priority(page):
+    click(page, "Preemption", "Result")
+    choose(page, "batch")
+    page.get_by_label("Parent").focus()
+    page.keyboard.press("ArrowDown")
+    settle(page)
+    expect(page.get_by_label("Priority of the tree")).to_have_value("100")
+    page.keyboard.press("ArrowUp")
+    settle(page)
+    expect(page.get_by_label("Priority of the tree")).to_have_value("")
+    expect(item(page, "decode-pod-0")).to_contain_text("bound")
+
+
+@pytest.mark.slow
+def test_a_priority_in_the_yaml_that_contradicts_the_form_is_an_error(page):
+    click(page, "Preemption", "Result")
+    choose(page, "decode")
+    page.get_by_text("More", exact=True).click()
+    enter(page, "Other fields, as YAML", "spec: {priority: 5}")
+    expect(page.locator("#field-error")).to_contain_text("the form sets the priority 100; remove it here, or clear")
+    enter(page, "Priority of the tree", "")
+    expect(page.locator("#why")).to_contain_text("To mend it, give serving and all its groups and pods the same")
+
+
+@pytest.mark.slow
+def test_a_basic_child_of_a_gang_waits_until_its_remedy_is_applied(page):
+    click(page, "Result")
+    choose(page, "pg1")
+    page.get_by_label("Policy").select_option("basic")
+    expect(caption(page)).to_have_text("Result: 0 of 6 pods bound")
+    expect(page.locator("#why")).to_contain_text("To mend it, make each group below sub1 a gang")
+    page.get_by_role("button", name="Apply: give pg1 the policy gang with a minimum of 1").click()
+    expect(caption(page)).to_have_text("Result: 2 of 6 pods bound")
+
+
+@pytest.mark.slow
+def test_each_view_names_the_release_that_an_older_node_selects(page, address):
+    older = {"node-1": {"extra": "status: {nodeInfo: {kubeletVersion: v1.37.0}}"}}
+    line = "This follows the rules of kube-scheduler 1.37."
+    expect(page.locator("#notes")).not_to_contain_text("This follows")
+    open_link(page, address, preset(**older))
+    expect(page.locator("#notes")).to_contain_text(line)
+    click(page, "Fairness")
+    expect(page.locator("#notes")).to_contain_text(line)
+
+
+@pytest.mark.slow
+def test_the_fairness_view_counts_an_updated_workload_once(page, address):
+    *rows, update = imported(as_list([*nodes(8), deployment("v1"), deployment("v2")]))
+    open_link(page, address, [*rows, update | {"stage": "2"}], view="fairness")
+    expect(page.locator("[data-key=default]")).to_contain_text("allocated 24")
+    click(page, "Export YAML")
+    expect(page.locator("dialog")).to_contain_text("prints the Fairness view's shares")
 
 
 @pytest.mark.slow

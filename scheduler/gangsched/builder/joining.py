@@ -6,9 +6,9 @@ copied once, when the row joins, so that an imported tree that disagrees stays a
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
-from gangsched.builder.documents import Manifest, Path, get
+from gangsched.builder.documents import Path, get
 from gangsched.builder.rows import Row, edited_fields, manifest_of, with_extra
 
 _OF_PRIORITY: tuple[Path, ...] = (("spec", "priorityClassName"), ("spec", "preemptionPolicy"))
@@ -28,14 +28,17 @@ def joined(rows: Sequence[Row], row_id: str) -> list[Row]:
     earlier = [row for row in rows if root in lineages[row["id"]] and row not in joining]
     first_pod = next((row for row in earlier if row["kind"] == "pods"), None)
 
-    of_groups = _values(manifest_of(root), (*_OF_PRIORITY, _WORKLOAD))
+    of_groups = _values(root, (*_OF_PRIORITY, _WORKLOAD))
     if get(manifest_of(parent), *_DISRUPTION, "all") is not None:
         of_groups[_DISRUPTION] = {"all": {}}
     # A pod is the better model, because only pods name a scheduler, and a group of 1.37 need not state their policy.
-    of_pods = _values(manifest_of(first_pod or root), _OF_PRIORITY)
+    of_pods = _values(first_pod or root, _OF_PRIORITY)
     if first_pod is not None:
-        of_pods |= _values(manifest_of(first_pod), [_SCHEDULER])
-    return [with_extra(_with_priority_of_tree(row), of_pods if row["kind"] == "pods" else of_groups) for row in joining]
+        of_pods |= _values(first_pod, [_SCHEDULER])
+    return [
+        _like(first_pod or root, row, of_pods) if row["kind"] == "pods" else _like(root, row, of_groups)
+        for row in joining
+    ]
 
 
 def _lineages(rows: Sequence[Row]) -> dict[str, list[Row]]:
@@ -52,12 +55,18 @@ def _lineages(rows: Sequence[Row]) -> dict[str, list[Row]]:
     return lineages
 
 
-def _values(model: Manifest, paths: Sequence[Path]) -> dict[Path, object]:
-    return {path: get(model, *path) for path in paths}
+def _values(model: Row, paths: Sequence[Path]) -> dict[Path, object]:
+    """The class counts even if an edited priority displaces it, because it returns when that field is cleared."""
+    manifest = manifest_of(_with_mark_on_priority(model, is_edited=False))
+    return {path: get(manifest, *path) for path in paths}
 
 
-def _with_priority_of_tree(row: Row) -> Row:
-    """The row's priority is the tree's, and no edit of the user. An edited one would displace the tree's class."""
-    if "priority" not in edited_fields(row):
-        return row
-    return {**row, "edited": " ".join(field for field in edited_fields(row) if field != "priority")}
+def _like(model: Row, row: Row, values: Mapping[Path, object]) -> Row:
+    """Return the row with these values. Its priority displaces the tree's class only if that of ``model`` does."""
+    row = with_extra(_with_mark_on_priority(row, is_edited=False), values)
+    return _with_mark_on_priority(row, is_edited="priority" in edited_fields(model))
+
+
+def _with_mark_on_priority(row: Row, *, is_edited: bool) -> Row:
+    others = [field for field in edited_fields(row) if field != "priority"]
+    return {**row, "edited": " ".join([*others, "priority"] if is_edited else others)}

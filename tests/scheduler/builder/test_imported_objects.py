@@ -124,7 +124,9 @@ def test_only_a_pod_whose_form_shows_a_part_has_a_total():
 @pytest.mark.parametrize(("cpu", "notices"), [("4", []), ("6", ["big is overfilled: its pods request 6 CPUs of 4."])])
 def test_a_raised_request_that_overfills_its_node_gets_a_notice(cpu, notices):
     rows = with_pods(imported(kubectl_get(*node_with_owned_pod())), cpu=cpu)
-    assert [text.partition(" A pod")[0] for text in ask("cycle", rows)["warnings"]] == notices
+    release, *others = ask("cycle", rows)["warnings"]
+    assert release == "This follows the rules of kube-scheduler 1.37."
+    assert [text.partition(" A pod")[0] for text in others] == notices
 
 
 def test_an_import_without_nodes_keeps_the_nodes_and_the_queues_that_it_does_not_replace():

@@ -106,6 +106,26 @@ def in_two_stages(machines, first, second):
     return [*cluster, update | {"stage": "2"}]
 
 
+def requested_gpus(rows):
+    (queue,) = ask("fairness", rows)["drf"]["queues"]
+    return queue["request"]["nvidia.com/gpu"]
+
+
+@pytest.mark.parametrize(("of_first", "of_second", "pods"), [("1", "2", 5), ("1", "1", 5), ("2", "1", 3)])
+def test_the_fairness_view_has_only_the_last_version_of_a_workload(of_first, of_second, pods):
+    larger = deployment("v2")
+    larger["spec"]["replicas"] = 5
+    *cluster, first, second = imported(as_list([*nodes(1), deployment("v1"), larger]))
+    assert requested_gpus([*cluster, first | {"stage": of_first}, second | {"stage": of_second}]) == 8 * pods
+
+
+def test_the_fairness_view_replaces_the_pods_of_a_dump_and_its_export_blames_no_absent_scheduler():
+    *dump, update = imported(f"{(ROLLOUT / 'dump.yaml').read_text()}---\n{(ROLLOUT / 'new-image.yaml').read_text()}")
+    rows = [*dump, row("node", "spare", cpu=96, memory="1Ti", gpu=8), update | {"stage": "2"}]
+    assert requested_gpus(rows) == 8 * 3
+    assert ask("export", rows, view="fairness")["note"].endswith("applies all stages and edits at once.")
+
+
 @pytest.mark.parametrize(("service", "machines", "pods"), [(deployment, 4, 3), (stateful_set, 3, 3)])
 def test_a_rollout_replaces_one_pod_at_a_time(service, machines, pods):
     rows = in_two_stages(machines, service("v1"), service("v2"))

@@ -2,6 +2,7 @@
 
 import pytest
 
+from gangsched.builder.actions import answer
 from gangsched.builder.presets import PRESETS
 from tests.scheduler.builder.scenarios import ask, imported, preset, result, row
 from tests.scheduler.builder.trees import tree_with
@@ -44,6 +45,40 @@ def test_a_new_group_takes_what_its_tree_must_agree_on(tree):
         assert result(rows).keys() == {"default/w-0", "default/new-pod-0", "default/new-pod-1"}
 
 
+def test_a_new_group_gets_the_class_that_an_edited_priority_displaces():
+    edited = {"priority": "5", "edited": "priority"}
+    rows = imported(tree_with(of_all={"priorityClassName": "high"}))
+    rows = [each | edited if each["kind"] in ("composite", "group", "pods") else each for each in rows]
+    root = next(each for each in rows if each["kind"] == "composite")
+    rows += [
+        row("group", "new", parent=root["id"], minimum=1, priority=5),
+        row("pods", "p", parent="new", count=1, priority=5),
+    ]
+    rows = after_joining(rows, "new")
+    assert len(result(rows)) == 2
+    assert len(result([each | {"priority": ""} for each in rows])) == 2
+
+
+def test_a_priority_in_the_yaml_must_not_contradict_the_form():
+    problem = answer("cycle", {"rows": preset("Preemption", decode={"extra": "spec: {priority: 5}"})})["problem"]
+    assert (problem["row"], problem["field"]) == ("decode", "extra")
+    assert "default/decode-pod-0" in result(preset("Preemption", decode={"extra": "spec: {priority: 100}"}))
+
+
+def test_an_export_needs_no_alpha_api():
+    assert "v1alpha3" not in ask("export", preset())["yaml"]
+    assert "v1alpha3" in ask("export", imported(tree_with()))["yaml"]
+
+
+def test_the_dumped_tree_of_a_stored_link_still_follows_1_37():
+    """Such a link does not name the version of its composite groups."""
+    dumped = {"extra": "metadata: {resourceVersion: '1', uid: 00000000-0000-4000-8000-000000000001}"}
+    older = {"extra": "status: {nodeInfo: {kubeletVersion: v1.37.0}}"}
+    rows = preset(root=dumped, pg1={"policy": "basic"}, **{"node-1": older, "node-2": older})
+    assert ask("cycle", rows)["warnings"] == ["This follows the rules of kube-scheduler 1.37."]
+    assert len(result(rows)) == 2
+
+
 def test_a_group_that_moves_to_another_tree_loses_the_class_of_its_first():
     rows = imported(tree_with(of_all={"priorityClassName": "high"}))
     workers = next(each for each in rows if each["kind"] == "group")
@@ -77,6 +112,9 @@ def test_each_preset_is_valid_and_exported_with_its_result(each):
 def test_an_invalid_tree_of_forms_waits_until_its_remedy_is_applied(change):
     rows = preset(pg1=change)
     assert result(rows) == {}
+    (notice,) = ask("cycle", rows)["warnings"]
+    assert "compositepodgroup/default/root" in notice
+    assert ask("fairness", rows)["warnings"] == [notice]
     answer = ask("why", rows, name="compositepodgroup/default/root")
     assert answer["cause"] == "invalid"
     assert answer["details"][0].startswith("To mend it, ")

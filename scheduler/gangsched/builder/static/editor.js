@@ -156,8 +156,10 @@ function amountsOf(row) {
 
 function label(row) {
   const { cpu, gpu } = amountsOf(row);
+  const priority = Number(row.priority) || priorities[row.id];
   const facts = [
     row.policy === "gang" ? `min ${row.minimum}` : row.policy,
+    !row.parent && priority && `priority ${priority}`,
     cpu && `${cpu} CPU`,
     gpu && `${gpu} GPU`,
     row.weight && `weight ${row.weight}`,

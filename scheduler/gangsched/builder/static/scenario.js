@@ -12,6 +12,7 @@ export const changes = new EventTarget();
 // The scheduler rejects a tree whose members disagree on these, so an edit applies to the whole tree.
 // joining.py has the other such fields, which have no form.
 const TREE_WIDE = ["priority", "namespace"];
+const SET_BY_JOINING = [...TREE_WIDE, "extra", "edited"];
 const TEMPLATES = {
   node: { name: "node-", cpu: "4", memory: "16Gi" },
   composite: { name: "sub", policy: "gang", minimum: "1" },
@@ -21,6 +22,7 @@ const TEMPLATES = {
 };
 const history = [];
 let lastEdited = null;
+let latestMove = 0;
 
 export const byId = (id) => rows.find((row) => row.id === id);
 export const ofKind = (...kinds) => rows.filter((row) => kinds.includes(row.kind));
@@ -45,6 +47,7 @@ export function undo() {
 
 export async function edit(row, field, value) {
   remember(`${row.id} ${field}`);
+  if (field === "parent") takeBackJoining(row);
   // Only a cluster's object needs its former YAML. Any other must not keep in the link what the user deletes.
   if (row.kind === "other" && field === "extra" && /\bresourceVersion\b/.test(row.extra)) row.imported ??= row.extra;
   for (const each of editedWith(row, field)) set(each, field, value);
@@ -54,6 +57,19 @@ export async function edit(row, field, value) {
     await joinTree(row);
   }
   announce(["parent", "policy"].includes(field) ? "rows" : "edit");
+}
+
+/**
+ * The arrow keys move a row through each parent in the list, and it must keep nothing of the trees that it only passes.
+ * Such moves are undone together, so the history has the rows as they were before the first.
+ */
+function takeBackJoining(row) {
+  latestMove += 1;
+  const earlier = history.at(-1).rows;
+  for (const each of subtreeOf(row)) {
+    const before = earlier.find(({ id }) => id === each.id);
+    Object.assign(each, pick(before, SET_BY_JOINING));
+  }
 }
 
 /** An edited field overrules the row's other YAML, so the server must know which ones the user has changed. */
@@ -95,7 +111,9 @@ export async function add(kind, stage, fields = {}) {
 async function joinTree(row) {
   if (![...treeOf(row)].some((each) => each.extra)) return;
   announce("busy");
+  const move = latestMove;
   const answer = await ask("join", { rows, id: row.id });
+  if (move !== latestMove) return;
   // After a problem, the rows stay as they are, and the page shows that problem when it schedules them.
   for (const { id, extra = "", edited = "" } of answer.rows ?? []) {
     if (byId(id)) Object.assign(byId(id), { extra, edited });
