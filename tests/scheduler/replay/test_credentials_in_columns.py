@@ -9,6 +9,7 @@ import pytest
 from gangsched import compare, replay_trace, sweep
 from gangsched.redaction.cells import replacements
 from gangsched.redaction.plugin_arguments import ArgumentFilter
+from gangsched_framework.api import unresolvable
 from tests.scheduler.cli.command import gangsched
 
 KEY = "madeUp0Key4711"
@@ -204,6 +205,18 @@ def test_a_sweep_caches_no_credential(by, reused):
         swept = sweep(table(), "1x8gpu", policies="fifo", by=by, require="wait_max<=150s", cache="cache", quiet=True)
     assert swept.reused == reused
     assert KEY not in json.dumps(swept.settings) + "".join(file.read_text() for file in Path("cache").iterdir())
+
+
+@pytest.mark.parametrize("trace", [table, annotated_pod])
+def test_a_status_that_quotes_a_cell_reaches_no_run_folder(trace):
+    class Refuses:
+        def filter(self, state, pod, node):
+            cells = (text for key, text in pod.annotations.items() if key.endswith(("api_key", "hf_token")))
+            return unresolvable(f"{next(cells)} has no budget")
+
+    replay_trace(trace(), "1x8gpu", policy="fifo", plugins=[Refuses], out="run", quiet=True)
+    assert files_with_key("run") == []
+    assert "[dropped] has no budget" in rows_of("run/whole_jobs.csv")[0]["why"]
 
 
 QUOTES_CELLS = """
