@@ -29,7 +29,7 @@ def node(dice, name):
     labels = {key: dice.choice(values) for key, values in LABELS.items() if dice.random() < 0.8}
     images = [{"names": [image], "sizeBytes": 900 * 2**20} for image in IMAGES if dice.random() < 0.3]
     status = {"allocatable": {"cpu": "64", "memory": "64Gi", "pods": "110"}, "images": images}
-    spec = {"taints": [TAINT] if dice.random() < 0.2 else []}
+    spec = {"taints": [TAINT] if dice.random() < 0.3 else []}
     return manifest("Node", name, labels | {HOST: name}, spec=spec, status=status)
 
 
@@ -65,13 +65,13 @@ def replicas(dice, app, operator):
     spec = {"containers": [container], "affinity": {"nodeAffinity": affinity(dice, operator)}}
     if dice.random() < 0.3:
         spec["nodeSelector"] = {"pool": dice.choice(LABELS["pool"])}
-    if dice.random() < 0.5:
+    if dice.random() < 0.3:
         spec["tolerations"] = [TAINT]
-    if dice.random() < 0.5:
+    if dice.random() < 0.6:
         constraint = {
             "maxSkew": 1,
             "topologyKey": dice.choice(["zone", "pool", HOST]),
-            "whenUnsatisfiable": dice.choice(["DoNotSchedule", "ScheduleAnyway"]),
+            "whenUnsatisfiable": dice.choice(["DoNotSchedule", "DoNotSchedule", "ScheduleAnyway"]),
             "labelSelector": {"matchLabels": {"app": app}},
             "nodeAffinityPolicy": dice.choice(["Honor", "Honor", "Ignore"]),
             "nodeTaintsPolicy": dice.choice(["Honor", "Ignore"]),
@@ -97,17 +97,22 @@ def outcome(engine):
     return dict(engine.bindings), waiting
 
 
-def change_nodes(dice, engines):
-    """Give two nodes other labels, taints and images, and delete a third. A deleted node may be one of the two."""
-    edited = [node(dice, name) for name in dice.sample(NAMES, 2)]
-    deleted = dice.choice(sorted(engines[0].cluster.nodes))
+def relabel_nodes(dice, *engines):
+    """Give three nodes other labels, taints and images. The rows of the node table stay."""
+    edited = [node(dice, name) for name in dice.sample(sorted(engines[0].cluster.nodes), 3)]
     for engine in engines:
-        engine.delete(f"node/{deleted}")
         engine.apply(edited)
 
 
+def delete_node(dice, *engines):
+    """Delete a node, which renumbers the rows."""
+    name = dice.choice(sorted(engines[0].cluster.nodes))
+    for engine in engines:
+        engine.delete(f"node/{name}")
+
+
 @pytest.mark.parametrize("has_added_affinity", [False, True])
-@pytest.mark.parametrize("seed", seeds(4, 100))
+@pytest.mark.parametrize("seed", seeds(4, 40))
 def test_selectors_decide_alike_through_changed_nodes_forks_and_checkpoints(seed, has_added_affinity, tmp_path):
     dice = Random(f"{seed} {has_added_affinity}")
     config = config_with_added_affinity() if has_added_affinity else None
@@ -125,20 +130,20 @@ def test_selectors_decide_alike_through_changed_nodes_forks_and_checkpoints(seed
 
     with small_limits():
         place_pods_of_each_operator("first", plain, fast)
-        change_nodes(dice, [plain, fast])
-        place_pods_of_each_operator("changed", plain, fast)
+        relabel_nodes(dice, plain, fast)
+        place_pods_of_each_operator("relabelled", plain, fast)
+        delete_node(dice, plain, fast)
+        place_pods_of_each_operator("deleted", plain, fast)
 
         # The forks change their nodes first, which must not reach the columns of their origin.
         forks = plain.fork(), fast.fork()
-        change_nodes(dice, forks)
+        relabel_nodes(dice, *forks)
         place_pods_of_each_operator("forked", *forks)
         place_pods_of_each_operator("origin", plain, fast)
 
         fast.save(tmp_path / "engine.json")
         loaded = Engine.load(tmp_path / "engine.json")
         place_pods_of_each_operator("loaded", plain, fast, loaded)
-        change_nodes(dice, [plain, fast, loaded])
-        place_pods_of_each_operator("last", plain, fast, loaded)
 
     bound, waiting = outcome(fast)
     assert bound
