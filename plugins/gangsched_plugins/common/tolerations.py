@@ -39,7 +39,10 @@ def tolerates(toleration: Toleration, taint: Taint, comparison: bool = False) ->
 
 def tolerated(taint: Taint, tolerations: Iterable[Toleration], comparison: bool = False) -> bool:
     """Whether any of the tolerations covers the taint."""
-    return any(tolerates(toleration, taint, comparison) for toleration in tolerations)
+    for toleration in tolerations:  # noqa: SIM110 - a generator costs twice, for each list of taints and kind of pod
+        if tolerates(toleration, taint, comparison):
+            return True
+    return False
 
 
 def untolerated_hard_taint(
@@ -56,7 +59,11 @@ def untolerated_soft_taints(
     taints: Iterable[Taint], tolerations: Sequence[Toleration], comparison: bool = False
 ) -> int:
     """Number of PreferNoSchedule taints that nothing covers."""
-    return sum(taint.effect == SOFT_EFFECT and not tolerated(taint, tolerations, comparison) for taint in taints)
+    count = 0
+    for taint in taints:
+        if taint.effect == SOFT_EFFECT and not tolerated(taint, tolerations, comparison):
+            count += 1
+    return count
 
 
 def _integer(text: str) -> int | None:
