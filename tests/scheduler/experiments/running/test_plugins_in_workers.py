@@ -174,7 +174,8 @@ def test_an_error_in_sent_code_names_its_file(monkeypatch, drops_file):
         reduce = reducers[CodeType]
         monkeypatch.setitem(reducers, CodeType, lambda code: reduce(code.replace(co_filename="<dynamic-code>")))
     cell = {"__name__": "__main__"}
-    exec(compile("class Bad:\n    def filter(self, state, pod, node):\n        1 / 0", "bad.py", "exec"), cell)
+    source = "import json\nclass Bad:\n    def filter(self, state, pod, node): json.loads('')"
+    exec(compile(source, "bad.py", "exec"), cell)
     result, _ = sweep_here(monkeypatch, "jobs.csv", "1x8gpu", plugins=[cell["Bad"]])
     assert "(bad.py:3)" in result.runs[0]["error"]
 
