@@ -17,6 +17,7 @@ from gangsched_framework.pod_spec import JOB_PORT, SAME_JOB
 from gangsched_framework.state.node_info import NodeInfo
 from gangsched_framework.state.node_table import NodeTable
 from gangsched_framework.status import Rows, Status, skip, unschedulable
+from gangsched_plugins.common.rows_by_key import RowsByKey
 from gangsched_plugins.names import NODE_PORTS
 
 _TAKEN = unschedulable("node(s) didn't have free ports for the requested pod ports", plugin=NODE_PORTS)
@@ -37,7 +38,7 @@ class NodePorts:
     unprepared: ClassVar[Mapping[str, str]] = {"filter": "reading"}
 
     def __init__(self, args: Mapping[str, Any], handle: Handle) -> None:
-        pass
+        self._port_users: RowsByKey | None = None
 
     def pre_filter(
         self, state: CycleState, pod: Pod, nodes: Sequence[NodeInfo]
@@ -51,11 +52,13 @@ class NodePorts:
         return _refusal(pod.spec.host_ports) if used and _conflict(pod.spec.host_ports, used) else None
 
     def columns(self, pod: Pod, table: NodeTable) -> Columns | None:
-        """The filter column. It checks only the nodes that have host ports in use."""
+        """The filter column. It checks only the nodes whose pods have one of the wanted port numbers."""
         wanted = pod.spec.host_ports
         if not wanted:
             return SILENT
-        numbers = {port for _, _, port in wanted}
+        if self._port_users is None or self._port_users.table is not table:
+            self._port_users = RowsByKey(table, _port_numbers)
+        port_users, numbers = self._port_users, _port_numbers(pod)
 
         def test(row: int) -> bool:
             used = table.ports.get(row)
@@ -63,10 +66,8 @@ class NodePorts:
 
         def mask() -> NDArray[np.bool_]:
             passes = np.ones(len(table.names), np.bool_)
-            for row, used in table.ports.items():
-                for _, _, port in used:
-                    if port in numbers:
-                        passes[row] = test(row)
+            for row in port_users.rows_with(numbers):
+                passes[row] = test(row)
             return passes
 
         def refusals(rows: Rows) -> Refusals:
@@ -85,6 +86,10 @@ class NodePorts:
         """Retry when a pod with a wanted port is deleted, or a node is added."""
         yield ClusterEventWithHint(ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE), _after_pod_deleted)
         yield ClusterEventWithHint(ClusterEvent(Resource.NODE, Action.ADD))
+
+
+def _port_numbers(pod: Pod) -> list[int]:
+    return [port for _, _, port in pod.spec.host_ports]
 
 
 def _refusal(wanted: Sequence[HostPort]) -> Status:
