@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from gangsched.documents.errors import invalid
+from gangsched_framework.errors import InputError
 from gangsched_framework.objects import COMPOSITE_POD_GROUP, CompositePodGroup, EntityKey
 from gangsched_framework.state.hierarchy import MAX_PARENT_LINKS, Forest
 
@@ -30,12 +30,11 @@ class Depths:
             return
         above = self._group_and_ancestors(group)
         if len(above) + self._levels_below(group.key, above) > MAX_COMPOSITE_LEVELS:
-            problem = invalid(
+            message = (
                 f"its tree would have more than {MAX_COMPOSITE_LEVELS} levels; remove groups, because kube-scheduler "
                 f"starts no tree of more than {MAX_PARENT_LINKS + 1}"
             )
-            problem.label = f"CompositePodGroup/{group.name}"
-            raise problem
+            raise InputError("", None, message, label=f"CompositePodGroup/{group.name}")
         self._new_groups[group.key] = group
         self._new_children.setdefault(group.parent_key, []).append(group.key)
 
