@@ -125,12 +125,10 @@ def call_pickled[Result](function: Callable[..., Result], task: bytes) -> Result
 
 def loaded_task(task: bytes) -> tuple[Any, ...]:
     """Load the modules of a task, and return its arguments."""
-    files: dict[ModuleType, str | None]
-    arguments: tuple[Any, ...]
     files, arguments = pickle.loads(task)
     for module, original in files.items():  # only now, as each function that loads sets the globals it uses again
         _move_paths(module, original)
-    return arguments
+    return tuple(arguments)
 
 
 class _Sender(DeferredPickler):
