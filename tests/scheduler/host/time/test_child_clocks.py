@@ -239,3 +239,16 @@ def test_a_replay_names_a_tree_that_cannot_replace_a_pod():
 def test_a_tree_that_has_yet_to_get_a_child_is_not_named():
     engine = cluster(2, composite("t", 2), gang("serve", parent="t"))
     assert (running(engine, "10m"), engine.warnings) == ({}, [])
+
+
+def test_trials_without_a_parent_start_as_in_a_tree_but_no_cycle_reads_them_all():
+    def search(parent):
+        trials = [gang(f"trial-{number}", f"{10 + number}m", parent=parent) for number in range(8)]
+        engine = cluster(2, [composite(parent, 1)] if parent else [], trials, accelerators=False)
+        reports = engine.run()
+        starts = {pod: report.time for report in reports for pod, verdict in report.pods.items() if verdict.node}
+        return starts, max(len(report.pods) for report in reports)
+
+    (of_tree, in_one_cycle), alone = search("t"), search("")
+    assert (len(of_tree), in_one_cycle) == (8, 8)
+    assert alone == (of_tree, 1)

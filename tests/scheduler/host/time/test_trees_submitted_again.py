@@ -55,3 +55,14 @@ def test_a_later_stage_joins_the_old_job(first, second):
 
 def test_a_request_that_has_pods_for_an_old_group_joins_the_old_job():
     assert lives(tree(), [*tree(names="cd"), gang("a")[1]]) == [(0, 80)]
+
+
+def test_a_root_of_minimum_one_begins_a_new_job_after_its_deletion():
+    engine = cluster(2)
+    recorder = Recorder(engine)
+    engine.apply(tree(1))
+    engine.run_until("1h")
+    engine.delete("compositepodgroup/t")
+    engine.apply(tree(1))
+    engine.run()
+    assert [(job["created"], job["finished"]) for job in recorder.result().whole_jobs] == [(0, 600), (3600, 4200)]
