@@ -34,7 +34,7 @@ def test_redone_work_turns_the_verdict():
         "In this one replay, drf+Reclaim raises the mean delay against drf, "
         'but the mean delay of queue "product" falls.'
     )
-    assert lines[2].startswith("Delay is time queued, plus redone work, plus time below full size")
+    assert lines[2].startswith("Delay is time lost to queuing, redone work and missing pods.")
     assert lines[6:13] == [
         "delay, mean 3 20m 1h 3m",
         "change +217%",
