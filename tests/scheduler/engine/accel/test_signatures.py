@@ -1,9 +1,10 @@
-"""Pods share a column if only images that no node holds tell them apart, and no user's plugin could."""
+"""Pods share a column if only unheld images or the names of claims tell them apart, and no user's plugin could."""
 
 import pytest
 
 from gangsched import Engine
 from gangsched_framework.api import Columns, filter_by_class, unresolvable
+from tests import claim_manifests as claims
 from tests.scheduler.why.manifests import conf
 
 
@@ -60,3 +61,18 @@ class OnlySigned:
 def test_a_users_plugin_tells_all_images_apart():
     engine = Engine(plugins=[OnlySigned])
     assert placed(engine, node("a"), pod("x", "signed:1"), pod("y", "other:1")) == {"x": "a"}
+
+
+def columns_of_pods_with_own_claims(**options):
+    engine = claims.cluster(claims.pvc("x"), claims.pvc("y"), **options)
+    engine.apply(*(claims.pod(name, pvcs=[name]) for name in "xy"))
+    core = engine.core
+    return [core.columns.of(core.frameworks["default-scheduler"], core.pod(f"default/{name}")) for name in "xy"]
+
+
+def test_only_a_users_plugin_tells_pods_apart_by_the_names_of_their_waiting_claims():
+    x, y = columns_of_pods_with_own_claims()
+    assert x is y is not None
+
+    x, y = columns_of_pods_with_own_claims(plugins=[OnlySigned])
+    assert x is not y

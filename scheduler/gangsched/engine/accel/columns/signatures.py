@@ -13,8 +13,11 @@ from gangsched_framework.state.node_table import NodeTable
 
 _MAX_SPECS = 16_384
 
+Signature = tuple[Hashable, Hashable, tuple[str, ...]]
+"""The requests, the other fields, and the names of the PersistentVolumeClaims."""
 
-class Signatures(dict[PodSpec, tuple[Hashable, Hashable]]):
+
+class Signatures(dict[PodSpec, Signature]):
     """Maps each pod spec to its signature: a key made of the spec fields that vectorised plugins may read.
 
     Pods with equal signatures share cached Filter and Score results. The mapping is valid until a Node changes.
@@ -26,21 +29,21 @@ class Signatures(dict[PodSpec, tuple[Hashable, Hashable]]):
 
     def __init__(self, table: NodeTable, plugins: Iterable[object]) -> None:
         self.classes, self._table = table.classes, table
-        self._all_in_tree = all(type(plugin).__module__.startswith("gangsched_plugins.") for plugin in plugins)
+        self.all_in_tree = all(type(plugin).__module__.startswith("gangsched_plugins.") for plugin in plugins)
 
-    def __missing__(self, spec: PodSpec) -> tuple[Hashable, Hashable]:
+    def __missing__(self, spec: PodSpec) -> Signature:
         if len(self) >= _MAX_SPECS:
             self.clear()
         signature = self[spec] = _signature_of(spec, self._images(spec))
         return signature
 
     def _images(self, spec: PodSpec) -> Hashable:
-        if self._all_in_tree:
+        if self.all_in_tree:
             return tuple(image if self._table.images.spread(image) else "" for image in images_of(spec))
         return tuple(container.image for container in (*spec.init_containers, *spec.containers)), spec.image_volumes
 
 
-def _signature_of(spec: PodSpec, images: Hashable) -> tuple[Hashable, Hashable]:
+def _signature_of(spec: PodSpec, images: Hashable) -> Signature:
     requests = spec.requests
     requested, other = requests.requested, requests.score_other
     wanted = (
@@ -63,8 +66,7 @@ def _signature_of(spec: PodSpec, images: Hashable) -> tuple[Hashable, Hashable]:
         images,
         spec.has_affinity,
         spec.topology_spread_constraints,
-        spec.claims,
         spec.resource_claims,
         spec.has_claims,
     )
-    return wanted, rest
+    return wanted, rest, spec.claims
