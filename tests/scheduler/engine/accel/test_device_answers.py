@@ -1,4 +1,4 @@
-"""The cached answers of DynamicResources. tests/properties/test_claims.py compares them with the oracle."""
+"""The cached answers of DynamicResources. tests/properties/test_claim_answers.py compares them with the oracle."""
 
 from gangsched_plugins.dynamic_resources.allocator import Allocator
 from tests.claim_manifests import HOST, claim_template, cluster, gpus, node, outcome, pod
@@ -38,3 +38,15 @@ def test_a_new_slice_is_seen():
     engine.apply(gpus("n3", 0))
 
     assert outcome(engine) == "n3"
+
+
+def test_a_node_that_joins_with_its_slice_is_the_only_new_one_to_search(monkeypatch):
+    nodes = [each for at in range(40) for each in (node(f"m{at}", "a"), gpus(f"m{at}", 0))]
+    engine, searches, search = cluster(*nodes, claim_template("one"), pod("p", template="one")), [], Allocator.search
+    assert outcome(engine) == "m0"
+    monkeypatch.setattr(Allocator, "search", lambda self: searches.append(None) or search(self))
+
+    engine.apply(node("first", "a"), gpus("first", 0), pod("q", template="one"))
+
+    assert outcome(engine, "q") == "first"
+    assert len(searches) == 3  # Filter on m0 and on the new node, and Reserve
