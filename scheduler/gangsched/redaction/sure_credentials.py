@@ -10,7 +10,7 @@ import re
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
-from itertools import accumulate
+from itertools import accumulate, batched
 
 from gangsched.redaction.secrets import (
     CUT,
@@ -81,6 +81,8 @@ Each begins with plain letters, which ``re`` finds many times faster than any of
 """
 _CLUES_OF_TOKENS = tuple(rf"{prefix}(?<![a-zA-Z\d-]{prefix})(?=[\w.-]{{16}})" for prefix in TOKEN_PREFIXES)
 _WITHOUT_HEX = str.maketrans("", "", "0123456789abcdef")
+_BATCH = 2000
+"""So many texts are searched together. A whole column would need several times its own memory."""
 
 
 @lru_cache(maxsize=4096)
@@ -134,6 +136,10 @@ def _is_token(text: str) -> bool:
 
 def suspects(texts: Sequence[str]) -> set[str]:
     """Return the texts that ``without_sure_credentials`` may change. It would take too long over a large table."""
+    return set().union(*map(_suspects_among, batched(texts, _BATCH, strict=False)))
+
+
+def _suspects_among(texts: Sequence[str]) -> set[str]:
     lines = "\n".join(texts)
     lowered = lines.encode(errors="surrogatepass").lower().decode(errors="surrogatepass")  # str.lower may lengthen it
     # Most cells of a column differ only in numbers and hashes. What is left without those rules out most clues at once.
