@@ -193,10 +193,10 @@ class SignsPods(DeclaresLocality, Protocol):
 class Stateless(Plugin, Protocol):
     """A plugin whose ``filter`` and ``score`` depend only on the pod, and on that node with its pods.
 
-    They do not depend on the pod's name or UID, on earlier calls, on the clock or on other nodes. They may read the
-    objects of the plugin's ``custom_kinds``. A ``normalize_score`` depends only on its arguments. The engine then
-    caches the answers, and a replay skips more retries. Only ``stateless = True`` counts, and only if ``locality`` is
-    absent or ``node``. ``testing.check_declarations`` tests this promise.
+    They do not depend on the pod's name or UID, on earlier calls, on the clock or on other nodes. They may read
+    ``Handle.job`` and the objects of the plugin's ``custom_kinds``. A ``normalize_score`` depends only on its
+    arguments. The engine then caches the answers, and a replay skips more retries. Only ``stateless = True`` counts,
+    and only if ``locality`` is absent or ``node``. ``testing.check_declarations`` tests this promise.
 
     ``pre_filter``, ``pre_score`` and ``normalize_score`` still run for every pod. A ``filter`` or ``score`` that writes
     to the cycle state is not cached.

@@ -10,7 +10,7 @@ from attrs import evolve, fields_dict
 
 from gangsched import Engine, Settings, replay_trace
 from gangsched_framework.api import GPU, CustomKind, Pod, unresolvable, unschedulable, wait
-from gangsched_framework.objects import PodStatus
+from gangsched_framework.objects import QUEUE_NAME, PodStatus
 from gangsched_framework.testing import make_node, make_pod, make_pod_group, make_pods
 from tests.budget import seeds
 
@@ -52,6 +52,63 @@ def calls_for_five_jobs(plugin):
 def test_pods_share_answers_although_they_differ_in_a_field_that_the_plugin_never_reads():
     # The first pod shows what the plugin reads, and the second fills the cache. Then only the changed node is scored.
     assert calls_for_five_jobs(Counted()) == 20 + 20 + 3
+
+
+class ScoresByHandle:
+    """Prefers the node that the job's name, queue or column names."""
+
+    stateless = True
+
+    def __init__(self, args, handle):
+        self.handle = handle
+
+    def is_wanted(self, pod, node):
+        job = self.handle.job(pod)
+        return node.name in (job.name, job.queue, job.columns.get("node"))
+
+    def score(self, state, pod, node):
+        return 100 * self.is_wanted(pod, node)
+
+
+class FiltersByHandle(ScoresByHandle):
+    def filter(self, state, pod, node):
+        return None if self.is_wanted(pod, node) else unresolvable("the job wants another node")
+
+
+@pytest.mark.parametrize("plugin", [ScoresByHandle, FiltersByHandle])
+def test_lone_pods_share_no_answers_if_the_plugin_reads_their_jobs(plugin):
+    engine, names = engine_with(plugin), ["n3", "n2", "n0", "n1"]
+    engine.apply(make_pod(name).requests(gpu=1).obj() for name in names)
+    engine.run()
+    assert engine.bindings == {f"default/{name}": name for name in names}
+
+
+@pytest.mark.parametrize("annotation", [QUEUE_NAME, "column.gangsched.dev/node"])
+def test_a_job_that_is_submitted_again_gets_no_answers_of_its_namesake(annotation):
+    engine = engine_with(ScoresByHandle)
+    for node in ("n3", "n2", "n0", "n1"):
+        group = make_pod_group("job").min_count(1).annotation(annotation, node).obj()
+        engine.apply(group, make_pod("p").requests(gpu=1).in_group("job").obj())
+        engine.run()
+        assert engine.bindings == {"default/p": node}
+        engine.finish("job")
+
+
+def test_a_refused_job_starts_once_it_has_moved_to_another_queue():
+    engine, group = engine_with(FiltersByHandle), make_pod_group("job").min_count(1)
+    engine.apply(group.annotation(QUEUE_NAME, "none").obj(), make_pod("p").requests(gpu=1).in_group("job").obj())
+    engine.run_until("1m")
+    engine.apply(group.annotation(QUEUE_NAME, "n2").obj())
+    engine.run_until("2m")
+    assert engine.bindings == {"default/p": "n2"}
+
+
+def test_pods_share_answers_although_another_plugin_reads_their_jobs():
+    plugin = Counted()
+    engine = engine_with(plugin, ScoresByHandle, nodes=20)
+    engine.apply(make_pod(f"p{at}").requests(gpu=1).obj() for at in range(5))
+    engine.run()
+    assert len(plugin.asked) == 20 + 20 + 3
 
 
 def test_a_budget_that_follows_its_pods_empties_no_cache():
