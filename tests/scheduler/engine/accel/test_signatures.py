@@ -30,6 +30,7 @@ def test_images_that_no_node_holds_share_a_column():
     engine = Engine()
     placed(engine, node("a", "held:1"))
     core = engine.core
+    core.snapshot.refresh()  # as a cycle would, to give the node its row
     engine.apply(pod("x", "x:1"), pod("y", "y:1"), pod("z", "held:1"))
     framework = core.frameworks["default-scheduler"]
     x, y, z = (core.columns.of(framework, core.pod(f"default/{name}")) for name in "xyz")
