@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from benchmarks import fair_sorts, job_tables, large_job, presets, priorities
+from benchmarks import fair_sorts, job_tables, large_job, presets, priorities, varied_pods
 from benchmarks.performance_page import CASES, PAGE, TABLES, command, markdown, pages_with, rewritten
 from benchmarks.replays import event_trace
 from gangsched import replay_trace
@@ -14,7 +14,7 @@ from tests.properties.test_job_level_events import as_file
 
 
 def test_the_page_has_a_place_for_every_table():
-    markers = fair_sorts.MARKER, large_job.MARKER, presets.MARKER, priorities.MARKER, event_trace.MARKER
+    markers = [script.MARKER for script in (fair_sorts, large_job, presets, priorities, event_trace, varied_pods)]
     names = ("host", *markers, *(table.__name__ for table in TABLES))
     parts = {name: f"new {name}" for name in names}
 
@@ -28,6 +28,14 @@ def test_the_event_trace_that_the_page_times_takes_the_job_level_path(tmp_path):
     file = as_file(event_trace.events_of(job_tables.philly(50)), tmp_path)
 
     assert replay_trace(file, "64x8gpu", policy="drf", quiet=True).summary["path"] == "job-level"
+
+
+def test_every_kind_of_varied_pods_is_bound_and_timed():
+    _, *rows = varied_pods.rows(pods=3, sizes=[50])
+
+    page = PAGE.read_text(encoding="utf-8")
+    assert len(rows) == 3
+    assert all(f"| {about} |" in page and float(time) >= 0 for about, time in rows)
 
 
 def test_the_page_times_every_preset():
