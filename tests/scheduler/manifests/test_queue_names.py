@@ -18,7 +18,7 @@ GANG = {"schedulingPolicy": {"gang": {}}}
 WITH_TEMPLATES = {
     **{name: workload for name, (workload, pods, _) in SIZES.items() if pods and "submitter" not in name},
     **{kind: deployment() | {"kind": kind} for kind in ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet")},
-    "gang Deployment": deployment(scheduling=GANG),
+    "gang Deployment": deployment(scheduling=GANG, strategy={"type": "Recreate"}),
     "Volcano Job": volcano({"name": "w", "replicas": 2, "template": template()}),
     "wrapped Job": manifest("Wrapper", "example.com/v1", "w", inner=job()),
     "wrapped gang": manifest("Wrapper", "example.com/v1", "w", inner=job(scheduling=GANG)),
