@@ -14,6 +14,8 @@ from numpy.typing import NDArray
 
 Column = NDArray[np.float64]
 """An amount for each tenant."""
+Row = NDArray[np.float64]
+"""An amount of each resource."""
 
 
 def levelled(total: float, *, weights: NDArray[np.int64], request: Column, guarantee: Column, limit: Column) -> Column:
@@ -48,3 +50,20 @@ def _at_highest_level(total: float, weights: NDArray[np.int64], least: Column, m
         return amounts(low)
     left = total - fsum(amounts(low)[~is_rising].tolist())
     return amounts(left / int(weights[is_rising].sum()))
+
+
+def needed_beside(guarantee: Row, *, work: Row, total: Row, limit: Row) -> Row:
+    """Return how much of each other resource a tenant needs in order to use its guarantee.
+
+    ``work`` is the request of its jobs that ask for a guaranteed resource. If the guarantee covers half of that, they
+    need half of their other requests. But half of the cluster's GPUs bring at most half of its CPUs, or one small
+    guarantee could take them all.
+    """
+    used = np.minimum(guarantee, work)
+    is_used = (used > 0) & (total > 0)
+    if not is_used.any():
+        return np.zeros(len(work))
+    part_of_work = (used[is_used] / work[is_used]).max()
+    part_of_cluster = (used[is_used] / total[is_used]).max()
+    needed = np.minimum(work * part_of_work, total * part_of_cluster)
+    return np.where(guarantee > 0, 0.0, np.clip(needed, 0.0, np.maximum(limit, 0.0)))

@@ -5,6 +5,7 @@ from collections import Counter
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 from gangsched import Engine, make_node, make_pods, make_queue, replay_trace
 from gangsched_framework.api import GPU
@@ -79,6 +80,57 @@ def test_the_others_keep_what_a_guaranteed_queue_does_not_ask_for_until_it_does(
     assert held(engine) == {"a": 4, "b": 4, "prod": 1}
     engine.apply(make_pods(5, "more").requests(gpu=1).in_queue("prod").obj())
     assert deserved_gpus(engine) == deserved_gpus(engine.fork()) == {"a": 3, "b": 3, "prod": 8}
+
+
+def on_64_cpus(guarantee, *pods):
+    engine = Engine(policy="proportion")
+    queues = [make_queue("a").obj(), make_queue("b").obj(), make_queue("prod").guarantee(**guarantee).obj()]
+    engine.apply(make_node("n").capacity(gpu=16, cpu=64).obj(), queues, *pods)
+    return engine
+
+
+def pods_of(name, count, **requests):
+    return make_pods(count, name).requests(**requests).in_queue(name.partition("0")[0]).obj()
+
+
+def deserved_cpus(engine):
+    return {queue.name: queue.deserved["cpu"] for queue in engine.shares().queues if queue.deserved}
+
+
+@pytest.mark.parametrize(
+    ("guarantee", "cpus", "of_prod", "of_others"),
+    [({"gpu": 10}, 3, 10, 3), ({"gpu": 10}, 4, 10, 3), ({"cpu": 48}, 4, 12, 2), ({"gpu": 10}, 5, 8, 2)],
+)
+def test_a_guarantee_brings_what_its_pods_request_beside_it(guarantee, cpus, of_prod, of_others):
+    engine = on_64_cpus(guarantee, *(pods_of(name, 16, gpu=1, cpu=cpus) for name in ("a", "b", "prod")))
+    engine.run()
+    assert held(engine) == {"a": of_others, "b": of_others, "prod": of_prod}
+
+
+@pytest.mark.parametrize("path", ["job-level", "engine"])
+def test_a_replay_gives_a_guarantee_its_cpus_on_both_paths(path):
+    rows = [{"submit": 0, "duration": 60, "gpus": 1, "cpu": 4, "queue": queue.name} for queue in QUEUES] * 12
+    options = dict(policy="proportion", queues=QUEUES, full_engine=path == "engine", quiet=True)
+    replay = replay_trace(rows, "1x12gpu,cpu=48", **options)
+    assert replay.summary["path"] == path
+    assert Counter(job["queue"] for job in replay.whole_jobs if job["placed"] == 0) == {"a": 2, "b": 2, "prod": 8}
+
+
+def test_a_guarantee_of_gpus_brings_no_cpus_for_other_jobs_and_follows_each_change():
+    others = [pods_of(name, 64, cpu=1) for name in ("a", "b", "prod")]
+    engine = on_64_cpus({"gpu": 16}, *others, pods_of("prod0", 1, gpu=1, cpu=4))
+    equal = pytest.approx(dict.fromkeys(("a", "b", "prod"), 64 / 3))
+    assert deserved_cpus(engine) == equal
+
+    more = pods_of("prod01", 9, gpu=1, cpu=4)
+    engine.apply(more)
+    assert deserved_cpus(engine) == deserved_cpus(engine.fork()) == {"a": 12, "b": 12, "prod": 40}
+    engine.apply(make_queue("prod").guarantee(gpu=8).obj())
+    assert deserved_cpus(engine) == {"a": 16, "b": 16, "prod": 32}
+    engine.apply(evolve(pod, annotations={}) for pod in more[:3])  # they move to the default queue
+    assert deserved_cpus(engine)["prod"] == 7 * 4
+    engine.delete(more)
+    assert deserved_cpus(engine) == equal
 
 
 def test_volcanos_sessions_keep_their_formula():
