@@ -133,6 +133,13 @@ def test_a_claim_for_all_devices_starts_once_the_pool_is_complete():
     assert (outcome(engine), devices_of(engine, "c")) == ("n1", "x/g0 x/g1")
 
 
+def test_the_refusal_for_a_bad_pool_names_each_pods_own_claim():
+    engine = cluster(INCOMPLETE, claim("c", want("all")), claim("d", want("all")))
+    engine.apply(pod("p", claims="c"), pod("q", claims="d"))
+    assert "1 claim default/c, request r0" in outcome(engine, "p")
+    assert "1 claim default/d, request r0" in outcome(engine, "q")
+
+
 def test_a_checkpoint_keeps_lists(tmp_path):
     cluster(gpus("n1", numas(0, 1), numas(2), numas(1, 3))).save(tmp_path / "saved")
     engine = Engine.load(tmp_path / "saved")
