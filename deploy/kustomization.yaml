@@ -6,4 +6,4 @@ resources:
   # - rbac-preemption.yaml    # for --allow-preemption
 images:
   # No image is published. Build ../Containerfile, push it, and name it here.
-  - {name: gangsched, newName: localhost/gangsched, newTag: 2.2.0}
+  - {name: gangsched, newName: localhost/gangsched, newTag: 2.3.0}

@@ -1,3 +1,3 @@
 """The version of this code. The installed metadata would be stale in an editable install after ``git pull``."""
 
-__version__ = "2.2.0"
+__version__ = "2.3.0"
