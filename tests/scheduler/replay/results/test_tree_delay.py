@@ -57,6 +57,13 @@ LIVES = {
     "a running tree has its delay so far": (2, TRAINING, {120: evict("trainer")}, 150, (0, 0, 120)),
     "trials still wait": (2, SEARCH, {}, 30, (0, 30, 0)),
     "they starve beside a longer child": (1, tree(1, a="5h", b="1h"), {}, 120, (0, 0, 0)),
+    "the last trial loses its node and still waits": (
+        2,
+        tree(1, a="1h", b="10h"),
+        {540: lambda engine: [engine.drain(node) for node in ("n0", "n1")]},
+        600,
+        (0, 0, 540),
+    ),
     "the tree is deleted while trials wait": (2, SEARCH, {30: delete("compositepodgroup/t")}, None, (0, 30, 0)),
     "a child gets a new pod later": (
         2,
