@@ -64,8 +64,13 @@ def test_a_checkpoint_carries_a_pause(tmp_path):
     assert job.weighted_time_below_full_size(loaded.now) == 240 * SECOND
 
 
-def test_a_run_folder_that_has_missed_a_pause_is_flagged(tmp_path):
-    with_pause(gang("g", "1h", 2), out=tmp_path)
+@pytest.mark.parametrize(
+    "job",
+    [gang("g", "1h", 2), [composite("t", 2, "1h"), *gang("a", parent="t"), *gang("b", parent="t")]],
+    ids=["a gang", "a tree"],
+)
+def test_a_run_folder_that_has_missed_a_pause_is_flagged(job, tmp_path):
+    with_pause(job, out=tmp_path)
     assert not compare(runs={"a": tmp_path, "b": tmp_path}).runs[0].warnings
     for file, today, before in (("summary.json", "or pause for a lost node", ""), ("run.json", __version__, "2.2.0")):
         (tmp_path / file).write_text((tmp_path / file).read_text().replace(today, before))
