@@ -1,6 +1,7 @@
 """``to_manifest``, for objects from builders, manifests and the classes themselves."""
 
 import json
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -122,6 +123,12 @@ def test_a_placeholder_is_written_and_keeps_its_room_when_it_is_read(spec):
     (read,) = Decoder().decode(to_manifest(placeholder))
     assert (read.key, read.node_name, read.deleting) == ("gangsched-terminating/default.old", "a", True)
     assert (read.usage, read.priority) == (placeholder.usage, placeholder.priority)
+
+
+def test_a_pod_of_the_stand_in_is_written_for_kai():
+    engine = Engine()
+    engine.apply(Path(__file__).parents[3] / "examples" / "serving")
+    assert {to_manifest(each)["spec"]["schedulerName"] for each in engine.cluster.pods.values()} == {"kai-scheduler"}
 
 
 def test_a_written_tree_gets_no_warning():
