@@ -38,24 +38,30 @@ _NAMES_NO_CREDENTIAL = re.compile(
     r"|sort) key)s?$"
 )
 _MAY_NAME_HASH = ("key", "keys", "signature", "salt")
-_NO_VALUE = re.compile(r"|(?i:true|false|yes|no|none|null|nan|n/a|-)|\[dropped.*|--.*|\$[{(].*|\$[A-Z_][A-Z\d_]*")
-"""Also the next option after a switch, and a variable of the shell."""
+_NO_VALUE = re.compile(r"|(?i:true|false|yes|no|none|null|nan|n/a|-)|\[dropped.*|--.*|\$[{(].*|\$[A-Z_][A-Z\d_]*|<.*>")
+"""Also the next option after a switch, a variable of the shell, and a model's token such as ``<image>``."""
 _PATH = re.compile(r"(?:~|\.{0,2}|[A-Z]:)(?:[/\\][\w.-]+)+/?")
 _HEX = re.compile(r"[\da-f-]{32,}", re.IGNORECASE)
 _LONG_RUN = re.compile(r"[a-zA-Z\d]{12,}")
+_NAME_OF_MODEL = re.compile(r"hf_(?:[a-zA-Z\d]{1,19}+(?:[_.-]++|$))+")
+"""A job may have such a name at any length, whereas a token of Hugging Face is unbroken."""
 
 _BEFORE_HOST = r"(?=@(?!sha\d+:))"
+_ADDRESS_WITH_ROLE = r"(?:user|group|owner|serviceAccount|mailto):[\w.+-]++@(?:[\w-]++\.)+[a-z]++(?![\w./(-]|:\d)"
+_REVISION = r"@(?:\d++|main|latest)(?![\w.:/(-])"
 _FORMS = (
     PRIVATE_KEY,
     WEBHOOK_OF_CHAT,
     *HEADERS_WITH_CREDENTIALS,
     re.compile(rf'(://)[^\s/:]*+:(?!\d+[/?,])[^\s"]{{1,200}}{_BEFORE_HOST}'),  # a login, unlike ssh://git@host
     re.compile(r"(https?://)\w{20,}(?=@)"),  # a token in place of a login
-    re.compile(  # a login without a scheme, unlike owner:ann@example.com and model:v2@prod
-        r"""(^|[\s"'=])[\w.-]++:(?![a-z._+-]+@[\w.-]++(?![/(]|:\d)|v?[\d.]{1,5}@)"""
-        rf"""[^\s"/]{{1,200}}{_BEFORE_HOST}"""
+    re.compile(  # a login without a scheme, unlike owner:ann@example.com, model:v2@prod and metric:nDCG@10
+        rf"""(^|[\s"'=])(?!{_ADDRESS_WITH_ROLE})"""
+        r"""[\w.-]++:(?![a-z._+-]+@[\w.-]++(?![/(]|:\d)|v?[\d.]{1,5}@)"""
+        rf"""[^\s"/]{{1,200}}(?!{_REVISION}){_BEFORE_HOST}"""
     ),
     re.compile(r"""([?&](?:(?:[\w-]+-)?sig(?:nature)?=|code=(?=[^\s&]{20})))[^\s&"']+""", re.IGNORECASE),
+    re.compile(r"([?&]key=)[a-zA-Z\d]{20}[\w-]*"),
     re.compile(r"(\bcurl [^;|]{0,200}?(?<= )(?:-u|--user)[ =]?[^\s:]+:)(?!\$)\S+"),
     re.compile(r"(\b(?:(?:docker|podman|registry|az|oc) login|sshpass) [^;&|]{0,200}?(?<= )-p ?)(?![\"']?\$)\S+"),
     re.compile(r"(\bmysql\w* [^;&|]{0,200}?(?<= )-p)(?![\"']?\$)\S+"),
@@ -92,6 +98,11 @@ def may_name_credential(name: str) -> bool:
     return bool(suggests_secret(name) or _SHORT_FOR_CREDENTIAL.search(words)) and not _NAMES_NO_CREDENTIAL.search(words)
 
 
+def names_only_credential(name: str) -> bool:
+    """Whether even a plain word under this name is a credential."""
+    return names_credential(name) or bool(_SHORT_FOR_CREDENTIAL.search(words_of(name)))
+
+
 def is_credential(name: str, value: str) -> bool:
     """Whether the name of a column, an option or a variable shows that this value is a credential.
 
@@ -102,11 +113,13 @@ def is_credential(name: str, value: str) -> bool:
         return False
     words = words_of(name)
     is_generated = any(map(_is_generated, _LONG_RUN.findall(value)))
-    if _PATH.fullmatch(value) and not is_generated:  # as under pwd, or GOOGLE_APPLICATION_CREDENTIALS
+    if _PATH.fullmatch(value) and not is_generated:  # as under GOOGLE_APPLICATION_CREDENTIALS
+        return False
+    if words == "pwd" and value.startswith(("/", "~/")):  # a working directory may have any name
         return False
     if words.endswith("token") and _is_measure(value):  # as under time_to_first_token
         return False
-    if names_credential(name) or _SHORT_FOR_CREDENTIAL.search(words):
+    if names_only_credential(name):
         return True
     return is_generated or (bool(_HEX.fullmatch(value)) and not words.endswith(_MAY_NAME_HASH))
 
@@ -131,6 +144,8 @@ def without_sure_credentials(text: str) -> str:
 
 def _is_token(text: str) -> bool:
     """A text that begins like a token and is in lower case counts if a long part of it is no word."""
+    if _NAME_OF_MODEL.fullmatch(text):
+        return False
     return has_token_format(text) or any(is_random(run) for run in _LONG_RUN.findall(text) if len(run) >= 20)
 
 

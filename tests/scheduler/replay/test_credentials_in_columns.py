@@ -31,6 +31,12 @@ WITHIN_TEXT = {
     f"git checkout {HASH}; train --token=[dropped] -p gpu": ["swordfish", KEY],
     "train --api-key [dropped] --lr 0.1": ["abc123"],
     "train --key [dropped]": [KEY],
+    '["train","--token",[dropped],"--fast"]': ['"swordfish"'],
+    "['train', '--api-key', [dropped]]": ["'swordfish'"],
+    "train --token \\\n    [dropped] --fast": ["swordfish"],
+    "train --token  [dropped]": ["swordfish"],
+    "https://a.example/x?key=[dropped]&part=2": [HASH],
+    "psql [dropped]@10.0.0.7": ["user:sw0rdfish"],
     "WANDB_API_KEY=[dropped] train": [HASH],
     "PGPASSWORD=[dropped] psql": ["'sword fish'"],
     '{"lr": 0.1, "secret": [dropped]}': ['"swordfish"'],
@@ -56,7 +62,7 @@ HARMLESS = {
     "api_key_id": [KEY],
     "secret_name": ["db-login"],
     "api_key": ["", "none", "false", "$KEY", "[dropped 2]"],
-    "pwd": ["/home/ann/train", "C:\\Users\\ann"],
+    "pwd": ["/home/ann/train", "C:\\Users\\ann", "/home/ann/my runs", "/scratch/ResNet50Run2024"],
     "pass": ["first"],
     "id": [
         HASH,
@@ -65,8 +71,10 @@ HARMLESS = {
         "01ARZ3NDEKTSV4RRFFQ69G5FAV",
         "hf_llama_3_8b_instruct_finetune",
         "sk-learn-baseline-run-3",
+        "hf_meta-llama_Meta-Llama-3.1-70B-Instruct_lora_r16_alpha32_lr2e-4_ep3",
+        "metric:nDCG@10",
     ],
-    "owner": ["ann@example.com", "owner:ann@example.com"],
+    "owner": ["ann@example.com", "owner:ann@example.com", "user:Ann.Lee2@example.com"],
     "source": [
         "ssh://git@git.example.com/a.git",
         "git@git.example.com:team/a.git",
@@ -75,6 +83,7 @@ HARMLESS = {
         "abfss://data@store.dfs.core.windows.net/a",
         f"docker://python:3.15@sha256:{HASH}",
         "model:v2@prod",
+        "llama3:70b@main",
         "gs://asia-southeast1-training-data/ImageNetLargeScaleVisualRecognition",
     ],
     "command": [
@@ -83,6 +92,8 @@ HARMLESS = {
         "train --max_tokens=512 --num_key_value_heads 8 --sort-key=length --pin_memory=True --pad_token '[PAD]'",
         "train --token=$HF_TOKEN --password ${PW} --use_auth_token --fast --token-file /run/token",
         "GOOGLE_APPLICATION_CREDENTIALS=/etc/gcp.json train --secret-name db",
+        "train --image_token <image> --placeholder_token='<cat-toy>'",
+        '["train", "--use_auth_token", "--fast", "--max_tokens", "512", "token", "bucket"]',
         "fix the password reset and the token bucket",
     ],
 }
@@ -233,6 +244,14 @@ def test_the_error_of_a_swept_run_quotes_no_cell(trace):
     assert ("[dropped]" in run["error"], KEY in run["error"]) == (True, False)
 
 
+@pytest.mark.parametrize("options", [[], ["--full-engine", "--report=report.html"]])
+def test_the_error_of_a_replay_quotes_no_cell(options):
+    Path("parses.py").write_text("class Parses:\n  def sort_key(self, job): return int(job.columns['api_key'])")
+    result = gangsched("replay", table(), "--nodes=1x8gpu", "--plugin=parses.py:Parses", *options)
+    assert (result.exit_code, KEY in result.stderr) == (2, False)
+    assert "with base 10: '[dropped]'" in result.stderr
+
+
 RAISES = """
 class Raises:
     def __init__(self, args, handle):
@@ -275,6 +294,7 @@ def test_no_command_prints_the_credential_that_a_plugins_exception_quotes(comman
 def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
     words = {"key": "oldest", "groupKey": "user_id", "tenantKey": "gpuHours", "keys": ["team", "p90"], "auth": "none"}
     secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
+    secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
     secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy"}
     assert {name: ArgumentFilter().value("By", name, value) for name, value in words.items()} == words
     assert {ArgumentFilter().value("By", name, value) for name, value in secrets.items()} == {"[dropped]"}
