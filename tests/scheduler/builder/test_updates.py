@@ -119,6 +119,10 @@ def test_the_fairness_view_has_only_the_last_version_of_a_workload(of_first, of_
     assert requested_gpus([*cluster, first | {"stage": of_first}, second | {"stage": of_second}]) == 8 * pods
 
 
+def test_the_fairness_view_keeps_the_pods_of_a_deployment_that_is_then_paused():
+    assert requested_gpus(in_two_stages(3, deployment("v1"), deployment("v2", gpus=4, paused=True))) == 8 * 3
+
+
 def test_the_fairness_view_replaces_the_pods_of_a_dump_and_its_export_blames_no_absent_scheduler():
     *dump, update = imported(f"{(ROLLOUT / 'dump.yaml').read_text()}---\n{(ROLLOUT / 'new-image.yaml').read_text()}")
     rows = [*dump, row("node", "spare", cpu=96, memory="1Ti", gpu=8), update | {"stage": "2"}]
