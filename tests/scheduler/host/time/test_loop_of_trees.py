@@ -3,7 +3,7 @@
 import pytest
 from attrs import evolve
 
-from gangsched import Engine, make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
+from gangsched import Engine, Recorder, make_composite_pod_group, make_node, make_pod, make_pod_group, make_pods
 from gangsched.engine.inspection import Inspector
 from gangsched.why import forecast
 from gangsched_framework.durations import DURATION, SECOND
@@ -108,6 +108,17 @@ def test_a_read_after_a_change_of_a_victim_shows_the_last_retry_before_it(change
         return {key: pod.status for key, pod in engine.cluster.pods.items()}, groups, engine.queue_state()
 
     assert shown() == shown(accelerators=False)
+
+
+def test_a_recorder_quotes_the_last_skipped_retry():
+    engine = cluster()
+    recorder = Recorder(engine)
+    engine.apply(ALONE, RIVAL.obj(), tree("job"))
+    engine.run_until("5m")
+    engine.apply(make_node("small").capacity(gpu=1).obj())
+    engine.run_until("10m")
+    (why,) = (job["why"] for job in recorder.result().whole_jobs if job["name"] == "job")
+    assert why.startswith("0/3 nodes are available")
 
 
 def test_a_forecast_keeps_its_start_with_few_cycles(monkeypatch):
