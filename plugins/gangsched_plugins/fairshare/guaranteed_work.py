@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from gangsched_framework.accounting.account import JobAccount
 from gangsched_framework.accounting.accounts import Accounts
-from gangsched_framework.accounting.vectors import Vector, minus, plus
+from gangsched_framework.accounting.vectors import Vector, minus, plus, written_amounts
 from gangsched_framework.objects import EntityKey
 
 _MOST_UNREAD = 10_000
@@ -53,7 +53,7 @@ class GuaranteedWork:
     def _guaranteed_resources(self) -> dict[str, set[str]]:
         queues = (tenant.queue for tenant in self._accounts.tenants.values())
         return {
-            queue.name: {name for name, amount in queue.guarantee.items() if amount > 0}
+            queue.name: {name for name, amount in written_amounts(queue.guarantee).items() if amount > 0}
             for queue in queues
             if queue is not None and queue.guarantee
         }
