@@ -13,10 +13,17 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
 from gangsched_framework.durations import SECOND
-from gangsched_framework.objects import COMPOSITE_POD_GROUP, POD_GROUP, EntityKey, Group, Pod, PodGroup
+from gangsched_framework.objects import (
+    COMPOSITE_POD_GROUP,
+    POD_GROUP,
+    VOLCANO_GROUP_API,
+    EntityKey,
+    Group,
+    Pod,
+    PodGroup,
+)
 from gangsched_framework.releases import RELEASES
 from gangsched_framework.state.hierarchy import Forest, HierarchyError
-from gangsched_framework.state.readiness import VOLCANO_GROUP_API
 from gangsched_framework.testing import make_composite_pod_group, make_pod, make_pod_group
 from tests.budget import examples, first
 

@@ -9,8 +9,7 @@ from __future__ import annotations
 from gangsched.manifests.reading.fields import Raw
 from gangsched.manifests.reading.unchecked import dig, text_at
 from gangsched_framework.job_rules import VOLCANO_JOB_NAME
-from gangsched_framework.objects import Group, Pod
-from gangsched_framework.state.readiness import VOLCANO_GROUP_API
+from gangsched_framework.objects import VOLCANO_GROUP_API, Group, Pod
 
 JOB, VOLCANO_JOB = "Job", "VolcanoJob"
 VOLCANO_JOB_GROUP = "batch.volcano.sh"
