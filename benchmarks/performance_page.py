@@ -17,7 +17,7 @@ import re
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
 from statistics import median
@@ -257,6 +257,17 @@ def rewritten(page: str, parts: Mapping[str, str]) -> str:
             sys.exit(f"the page needs the markers <!-- {name} --> and <!-- end --> around that part")
         page = f"{before}{start}\n\n{text}\n\n{end}{after}"
     return page
+
+
+def report_table(measure: Callable[[], Rows], *, marker: str, description: str | None) -> None:
+    """Run a script that measures one table: print it, and put it into the page under ``--write``."""
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--write", action="store_true", help="rewrite that table of docs/reference/performance.md")
+    asked = parser.parse_args()
+    text = markdown(measure())
+    print(text)
+    if asked.write:
+        PAGE.write_text(rewritten(PAGE.read_text(encoding="utf-8"), {marker: text}), encoding="utf-8")
 
 
 def pages_with(parts: Mapping[str, str]) -> dict[Path, str]:

@@ -7,11 +7,10 @@ Each figure is one run of a whole command. --write puts the rows into the perfor
 
 from __future__ import annotations
 
-import argparse
 from pathlib import Path
 
 from benchmarks.job_tables import EXAMPLES
-from benchmarks.performance_page import PAGE, Rows, command, markdown, rewritten
+from benchmarks.performance_page import Rows, command, report_table
 from gangsched.config.policies import POLICIES
 
 MARKER = "presets"
@@ -36,15 +35,5 @@ def _cpu_seconds(table: Path, policy: str, nodes: int, *options: str) -> str:
     return seconds
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--write", action="store_true", help="rewrite that table of docs/reference/performance.md")
-    asked = parser.parse_args()
-    text = markdown(rows())
-    print(text)
-    if asked.write:
-        PAGE.write_text(rewritten(PAGE.read_text(encoding="utf-8"), {MARKER: text}), encoding="utf-8")
-
-
 if __name__ == "__main__":
-    main()
+    report_table(rows, marker=MARKER, description=__doc__)

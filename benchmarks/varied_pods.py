@@ -8,13 +8,12 @@ reading them. --write puts the rows into the performance page.
 
 from __future__ import annotations
 
-import argparse
 from collections.abc import Sequence
 from statistics import median
 from time import process_time
 from typing import Any
 
-from benchmarks.performance_page import PAGE, ROUNDS, Rows, markdown, rewritten
+from benchmarks.performance_page import ROUNDS, Rows, report_table
 from benchmarks.test_varied import nodes, pod, pods_with_node_affinity, pods_with_volumes, zonal_volumes
 from gangsched import Engine
 from gangsched.gc_tuning import calm_collector
@@ -56,15 +55,5 @@ def _cpu_seconds(cluster: Engine, pods: list[dict[str, Any]]) -> float:
     return spent
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--write", action="store_true", help="rewrite that table of docs/reference/performance.md")
-    asked = parser.parse_args()
-    text = markdown(rows())
-    print(text)
-    if asked.write:
-        PAGE.write_text(rewritten(PAGE.read_text(encoding="utf-8"), {MARKER: text}), encoding="utf-8")
-
-
 if __name__ == "__main__":
-    main()
+    report_table(rows, marker=MARKER, description=__doc__)

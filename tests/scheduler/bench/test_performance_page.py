@@ -5,7 +5,7 @@ import re
 import pytest
 
 from benchmarks import fair_sorts, job_tables, large_job, presets, priorities, varied_pods
-from benchmarks.performance_page import CASES, PAGE, TABLES, command, markdown, pages_with, rewritten
+from benchmarks.performance_page import CASES, PAGE, TABLES, command, markdown, pages_with, report_table, rewritten
 from benchmarks.replays import event_trace
 from gangsched import replay_trace
 from gangsched.bench.cases import find
@@ -22,6 +22,19 @@ def test_the_page_has_a_place_for_every_table():
 
     assert all(f"\n\n{text}\n\n<!-- end -->" in page for text in parts.values())
     assert [case.name for case in find(list(CASES))] == list(CASES)
+
+
+@pytest.mark.parametrize("arguments", [[], ["--write"]])
+def test_a_script_prints_its_table_and_writes_it_only_when_asked(arguments, tmp_path, monkeypatch, capsys):
+    page = tmp_path / "page.md"
+    page.write_text("<!-- mine -->old<!-- end -->", encoding="utf-8")
+    monkeypatch.setattr("benchmarks.performance_page.PAGE", page)
+    monkeypatch.setattr("sys.argv", ["script", *arguments])
+
+    report_table(lambda: iter([("case", "time"), ("small", "7")]), marker="mine", description="A table.")
+
+    assert "| small | 7 |" in capsys.readouterr().out
+    assert ("| small | 7 |" in page.read_text(encoding="utf-8")) == bool(arguments)
 
 
 def test_the_event_trace_that_the_page_times_takes_the_job_level_path(tmp_path):
