@@ -26,7 +26,7 @@ def test_the_page_has_a_place_for_every_table():
 
 @pytest.mark.parametrize("arguments", [[], ["--write"]])
 def test_a_script_prints_its_table_and_writes_it_only_when_asked(arguments, tmp_path, monkeypatch, capsys):
-    page = tmp_path / "page.md"
+    page = tmp_path / "performance.md"
     page.write_text("<!-- mine -->old<!-- end -->", encoding="utf-8")
     monkeypatch.setattr("benchmarks.performance_page.PAGE", page)
     monkeypatch.setattr("sys.argv", ["script", *arguments])
