@@ -99,7 +99,13 @@ def deserved_cpus(engine):
 
 @pytest.mark.parametrize(
     ("guarantee", "cpus", "of_prod", "of_others"),
-    [({"gpu": 10}, 3, 10, 3), ({"gpu": 10}, 4, 10, 3), ({"cpu": 48}, 4, 12, 2), ({"gpu": 10}, 5, 8, 2)],
+    [
+        ({"gpu": 10}, 3, 10, 3),
+        ({"gpu": 10}, 4, 10, 3),
+        ({"cpu": 48}, 4, 12, 2),
+        ({"gpu": 10}, 5, 6, 3),  # the others' three GPUs each leave 34 CPUs
+        ({"gpu": 10, "cpu": 50}, 5, 10, 1),
+    ],
 )
 def test_a_guarantee_brings_what_its_pods_request_beside_it(guarantee, cpus, of_prod, of_others):
     engine = on_64_cpus(guarantee, *(pods_of(name, 16, gpu=1, cpu=cpus) for name in ("a", "b", "prod")))
@@ -124,13 +130,41 @@ def test_a_guarantee_of_gpus_brings_no_cpus_for_other_jobs_and_follows_each_chan
 
     more = pods_of("prod01", 9, gpu=1, cpu=4)
     engine.apply(more)
-    assert deserved_cpus(engine) == deserved_cpus(engine.fork()) == {"a": 12, "b": 12, "prod": 40}
+    assert deserved_cpus(engine) == deserved_cpus(engine.fork())
+    assert deserved_cpus(engine) == pytest.approx({"a": 64 / 3, "b": 64 / 3, "prod": 40})
     engine.apply(make_queue("prod").guarantee(gpu=8).obj())
-    assert deserved_cpus(engine) == {"a": 16, "b": 16, "prod": 32}
+    assert deserved_cpus(engine) == pytest.approx({"a": 64 / 3, "b": 64 / 3, "prod": 32})
     engine.apply(evolve(pod, annotations={}) for pod in more[:3])  # they move to the default queue
     assert deserved_cpus(engine)["prod"] == 7 * 4
     engine.delete(more)
     assert deserved_cpus(engine) == equal
+
+
+@pytest.mark.parametrize(
+    "of_prod",
+    [
+        lambda: [*pods_of("prod", 16, gpu=1, cpu=1), *pods_of("prod0", 16, gpu=1, cpu=16)],
+        lambda: make_pods(16, "prod").requests(gpu=1, cpu=4).in_queue("prod").gate("example.com/hold").obj(),
+        lambda: pods_of("prod", 1, gpu=16, cpu=100),
+    ],
+    ids=["used up", "gated", "never fits"],
+)
+@pytest.mark.filterwarnings("ignore::gangsched.GangschedWarning")
+def test_a_guarantee_of_gpus_keeps_no_idle_cpus_from_other_queues(of_prod):
+    engine = on_64_cpus({"gpu": 16}, of_prod())
+    engine.run()
+    engine.apply(pods_of("a", 10, cpu=1))
+    engine.run()
+    assert held(engine)["a"] == 10
+
+
+@pytest.mark.parametrize("policy", ["proportion", "drf", "kube"])
+@pytest.mark.filterwarnings("ignore::gangsched.GangschedWarning")
+def test_a_guarantee_may_name_a_resource_that_the_cluster_lacks(policy):
+    engine = Engine(policy=policy)
+    queues = [make_queue("a").obj(), make_queue("prod").guarantee(cpu=12, gpu=8).obj()]
+    engine.apply(make_node("n").capacity(cpu=16).obj(), queues, pods_of("a", 16, cpu=1), pods_of("prod", 16, cpu=1))
+    assert deserved_cpus(engine) == {"a": 4, "prod": 12}
 
 
 def test_volcanos_sessions_keep_their_formula():
