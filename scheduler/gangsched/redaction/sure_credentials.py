@@ -21,6 +21,7 @@ from gangsched.redaction.secrets import (
     WEBHOOK_OF_CHAT,
     has_token_format,
     is_number,
+    is_quantity,
     is_random,
     is_short_number,
     names_credential,
@@ -49,6 +50,8 @@ _NAME_OF_MODEL = re.compile(r"hf_(?:[a-zA-Z\d]{1,19}+(?:[_.-]++|$))+")
 _BEFORE_HOST = r"(?=@(?!sha\d+:))"
 _ADDRESS_WITH_ROLE = r"(?:user|group|owner|serviceAccount|mailto):[\w.+-]++@(?:[\w-]++\.)+[a-z]++(?![\w./(-]|:\d)"
 _REVISION = r"@(?:\d++|main|latest)(?![\w.:/(-])"
+_TAG_AT_WORD = r"[a-z\d._+-]++@[\w-]++(?![./(]|:\d)"
+"""The end of a name such as ``llama:7b@fp16``. Nothing marks its last word as a host."""
 _FORMS = (
     PRIVATE_KEY,
     WEBHOOK_OF_CHAT,
@@ -57,7 +60,8 @@ _FORMS = (
     re.compile(r"(https?://)\w{20,}(?=@)"),  # a token in place of a login
     re.compile(  # a login without a scheme, unlike owner:ann@example.com, model:v2@prod and metric:nDCG@10
         rf"""(^|[\s"'=])(?!{_ADDRESS_WITH_ROLE})"""
-        r"""[\w.-]++:(?![a-z._+-]+@[\w.-]++(?![/(]|:\d)|v?[\d.]{1,5}@)"""
+        rf"""[\w.-]++:(?!{_TAG_AT_WORD})"""
+        r"""(?![a-z._+-]+@[\w.-]++(?![/(]|:\d)|v?[\d.]{1,5}@)"""
         rf"""[^\s"/]{{1,200}}(?!{_REVISION}){_BEFORE_HOST}"""
     ),
     re.compile(r"""([?&](?:(?:[\w-]+-)?sig(?:nature)?=|code=(?=[^\s&]{20})))[^\s&"']+""", re.IGNORECASE),
@@ -130,7 +134,7 @@ def _is_generated(run: str) -> bool:
 
 
 def _is_measure(value: str) -> bool:
-    return is_number(value) and ("." in value or len(value) < 16)
+    return is_quantity(value) or (is_number(value) and ("." in value or len(value) < 16))
 
 
 @lru_cache(maxsize=4096)

@@ -37,6 +37,8 @@ WITHIN_TEXT = {
     "train --token  [dropped]": ["swordfish"],
     "https://a.example/x?key=[dropped]&part=2": [HASH],
     "psql [dropped]@10.0.0.7": ["user:sw0rdfish"],
+    "psql [dropped]@db:5432": ["user:sw0rdfish"],
+    "psql [dropped]@db": ["user:Sw0rdfish", "user:sw0rd!fish"],
     "WANDB_API_KEY=[dropped] train": [HASH],
     "PGPASSWORD=[dropped] psql": ["'sword fish'"],
     '{"lr": 0.1, "secret": [dropped]}': ['"swordfish"'],
@@ -53,7 +55,8 @@ WITHIN_TEXT = {
 }
 HARMLESS = {
     "tokens": ["123456789"],
-    "time_to_first_token": ["1234.5", "18000"],
+    "time_to_first_token": ["1234.5", "18000", "2.5e-3", "120 ms", "1m30s"],
+    "input_token": ["1e6"],
     "eos_token": ["</s>"],
     "tokenizer": ["wordpiece", "Llama3Instruct70B"],
     "project_key": ["VISION"],
@@ -73,6 +76,8 @@ HARMLESS = {
         "sk-learn-baseline-run-3",
         "hf_meta-llama_Meta-Llama-3.1-70B-Instruct_lora_r16_alpha32_lr2e-4_ep3",
         "metric:nDCG@10",
+        "train:resnet50@a100",
+        "qwen2.5:14b@gpu0",
     ],
     "owner": ["ann@example.com", "owner:ann@example.com", "user:Ann.Lee2@example.com"],
     "source": [
@@ -293,9 +298,11 @@ def test_no_command_prints_the_credential_that_a_plugins_exception_quotes(comman
 
 def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
     words = {"key": "oldest", "groupKey": "user_id", "tenantKey": "gpuHours", "keys": ["team", "p90"], "auth": "none"}
+    words |= {"partKey": "team.name", "pinTo": "rack-7", "tokenRefill": "30m", "tokenCost": 1500}
+    words |= {"tokenBucket": {"size": 100, "refill": "1h"}}
     secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
     secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
-    secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy"}
+    secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy", "pinCode": 4711, "auth": {"phrase": "swordfish"}}
     assert {name: ArgumentFilter().value("By", name, value) for name, value in words.items()} == words
     assert {ArgumentFilter().value("By", name, value) for name, value in secrets.items()} == {"[dropped]"}
     pair = {"name": "DB_PASSWORD", "value": "swordfish"}
