@@ -69,6 +69,13 @@ def test_without_a_record_of_the_settings_the_count_is_assumed_to_stay():
         assert (replicas_after(answer), assumes_replicas(answer)) == (3, True)
 
 
+def test_without_a_record_the_settings_of_a_rolling_update_replace_recreate():
+    written = with_spec(web("v2"), strategy={"rollingUpdate": NO_SURGE["rollingUpdate"]})
+    answer = checked(with_spec(web(), strategy={"type": "Recreate"}), written)
+    assert [rollout["summary"] for rollout in answer.document()["rollouts"]] == ["Its rollout completes."]
+    assert not doubts(answer)
+
+
 def test_a_gangs_minimum_is_checked_against_the_count_that_stays():
     gang = {"strategy": {"type": "Recreate"}, "scheduling": {"schedulingPolicy": {"gang": {"minCount": 2}}}}
     written = with_spec(web(), replicas=None, **gang)
