@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import Recorder, to_manifest
+from gangsched import Recorder, make_pod_group, to_manifest
 from tests.scheduler.host.time.trees import cluster, composite, gang, running
 
 
@@ -66,3 +66,19 @@ def test_a_root_of_minimum_one_begins_a_new_job_after_its_deletion():
     engine.apply(tree(1))
     engine.run()
     assert [(job["created"], job["finished"]) for job in recorder.result().whole_jobs] == [(0, 600), (3600, 4200)]
+
+
+def test_a_finished_job_that_is_applied_again_with_its_group_begins_no_job():
+    containers = [{"name": "main", "image": "train"}]
+    pod = {"schedulingGroup": {"podGroupName": "g"}, "restartPolicy": "Never", "containers": containers}
+    template = {"metadata": {"annotations": {"gangsched.dev/duration": "10m"}}, "spec": pod}
+    spec = {"parallelism": 2, "completions": 2, "template": template}
+    job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "j"}, "spec": spec}
+    request = [to_manifest(make_pod_group("g").min_count(2).obj()), job]
+    engine = cluster(2)
+    recorder = Recorder(engine)
+    engine.apply(request)
+    engine.run_until("1h", lambda: engine.apply(request))
+    engine.run()
+    gangs = recorder.result().summary["gangs"]
+    assert (gangs["submitted"], gangs["never_placed"]) == (1, 0)
