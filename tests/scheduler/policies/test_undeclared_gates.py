@@ -2,7 +2,7 @@
 
 import pytest
 
-from gangsched import Engine, replay_trace
+from gangsched import Engine, replay_trace, to_manifest
 from gangsched.replay import notes
 from gangsched_framework.api import unresolvable
 from gangsched_framework.durations import DURATION, SECOND
@@ -44,9 +44,21 @@ def test_a_replay_waits_for_a_gate_that_reads_the_clock(options):
     assert not warnings_of(replay)
 
 
-def test_the_wait_counts_from_the_last_change():
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize("options", [{}, {"mtbf": "100000h"}])
+def test_the_wait_counts_from_the_last_change(options):
     rows = [row("long", duration=2 * DAY, free=True), row("batch")]
-    assert 3 * DAY <= starts(replayed(rows, opens_unannounced(3 * DAY), policy="fifo"))["batch"] <= 3 * DAY + 330
+    replay = replayed(rows, opens_unannounced(3 * DAY), policy="fifo", **options)
+    assert 3 * DAY <= starts(replay)["batch"] <= 3 * DAY + 330
+
+
+def test_random_outages_of_a_service_do_not_renew_the_wait():
+    service = make_pod("service").requests(gpu=1).owner("ReplicaSet", "s").annotation("column.gangsched.dev/free", "1")
+    trace = [{"gangsched_trace": 1}, {"t": 0, "add": [to_manifest(service.obj()), to_manifest(job("batch", "1h"))]}]
+    replay = replayed(trace, opens_unannounced(1000 * DAY), policy="fifo", mtbf="2h")
+    assert warnings_of(replay)
+    assert 0 < replay.summary["failures"]["outages"] < 25, "an outage and its repair last over an hour"
+    assert max(job["delay"] or 0 for job in replay.whole_jobs) < 2 * DAY
 
 
 def test_a_far_expiry_of_another_gate_does_not_skip_the_opening():
