@@ -50,7 +50,7 @@ _NAME_OF_MODEL = re.compile(r"hf_(?:[a-zA-Z\d]{1,19}+(?:[_.-]++|$))+")
 _BEFORE_HOST = r"(?=@(?!sha\d+:))"
 _ADDRESS_WITH_ROLE = r"(?:user|group|owner|serviceAccount|mailto):[\w.+-]++@(?:[\w-]++\.)+[a-z]++(?![\w./(-]|:\d)"
 _REVISION = r"@(?:\d++|main|latest)(?![\w.:/(-])"
-_TAG_AT_WORD = r"[a-z\d._+-]++@[\w-]++(?![./(]|:\d)"
+_TAG_AT_WORD = r"[a-z\d._+-]{1,15}+@(?!localhost\b)[\w-]++(?![./(]|:\S)"
 """The end of a name such as ``llama:7b@fp16``. Nothing marks its last word as a host."""
 _FORMS = (
     PRIVATE_KEY,

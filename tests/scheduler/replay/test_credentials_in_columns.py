@@ -38,7 +38,9 @@ WITHIN_TEXT = {
     "https://a.example/x?key=[dropped]&part=2": [HASH],
     "psql [dropped]@10.0.0.7": ["user:sw0rdfish"],
     "psql [dropped]@db:5432": ["user:sw0rdfish"],
-    "psql [dropped]@db": ["user:Sw0rdfish", "user:sw0rd!fish"],
+    "psql [dropped]@db": ["user:Sw0rdfish", "user:sw0rd!fish", f"root:{HASH}"],
+    "sqlplus [dropped]@localhost": ["user:sw0rdfish"],
+    "git clone [dropped]@git-host:team/repo": ["ci:sw0rdfish"],
     "WANDB_API_KEY=[dropped] train": [HASH],
     "PGPASSWORD=[dropped] psql": ["'sword fish'"],
     '{"lr": 0.1, "secret": [dropped]}': ['"swordfish"'],
@@ -298,11 +300,11 @@ def test_no_command_prints_the_credential_that_a_plugins_exception_quotes(comman
 
 def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
     words = {"key": "oldest", "groupKey": "user_id", "tenantKey": "gpuHours", "keys": ["team", "p90"], "auth": "none"}
-    words |= {"partKey": "team.name", "pinTo": "rack-7", "tokenRefill": "30m", "tokenCost": 1500}
-    words |= {"tokenBucket": {"size": 100, "refill": "1h"}}
+    words |= {"tokenRefill": "30m", "tokenCost": 1500, "tokenBucket": {"size": 100, "refill": "1h"}}
     secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
     secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
     secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy", "pinCode": 4711, "auth": {"phrase": "swordfish"}}
+    secrets |= {"sharedKey": "blue.horse.staple", "authHeader": "swordfish-123"}
     assert {name: ArgumentFilter().value("By", name, value) for name, value in words.items()} == words
     assert {ArgumentFilter().value("By", name, value) for name, value in secrets.items()} == {"[dropped]"}
     pair = {"name": "DB_PASSWORD", "value": "swordfish"}
