@@ -52,6 +52,16 @@ def test_the_wait_counts_from_the_last_change(options):
     assert 3 * DAY <= starts(replay)["batch"] <= 3 * DAY + 330
 
 
+def test_a_deadline_renews_the_wait_among_random_outages():
+    pod = {"restartPolicy": "Never", "containers": [{"name": "main", "image": "train"}]}
+    template = {"metadata": {"annotations": {"column.gangsched.dev/free": "1"}}, "spec": pod}
+    spec = {"activeDeadlineSeconds": 30 * HOUR, "backoffLimit": 100, "template": template}
+    limited = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "limited"}, "spec": spec}
+    trace = [{"gangsched_trace": 1}, {"t": 0, "add": [limited, to_manifest(job("batch", "1m"))]}]
+    replay = replayed(trace, opens_unannounced(40 * HOUR), policy="fifo", mtbf="5h")
+    assert starts(replay)["batch"] >= 40 * HOUR
+
+
 def test_random_outages_of_a_service_do_not_renew_the_wait():
     service = make_pod("service").requests(gpu=1).owner("ReplicaSet", "s").annotation("column.gangsched.dev/free", "1")
     trace = [{"gangsched_trace": 1}, {"t": 0, "add": [to_manifest(service.obj()), to_manifest(job("batch", "1h"))]}]
