@@ -18,9 +18,9 @@ def held_at_gate(*objects, **options):
     return engine
 
 
-def gang(gated):
+def gang(gated, minimum=2):
     pods = [(member(name).gate("hold") if name in gated else member(name)).obj() for name in "abc"]
-    return [make_pod_group("train").min_count(2).obj(), *pods]
+    return [make_pod_group("train").min_count(minimum).obj(), *pods]
 
 
 @pytest.mark.quick(every=1)
@@ -35,13 +35,24 @@ def test_it_starts_at_the_periodic_flush_or_under_on_release_at_once(tmp_path, p
         assert (sorted(each.bindings), each.now) == (["default/b", "default/c"], start * SECOND)
 
 
+@pytest.mark.quick(every=1)
 @pytest.mark.parametrize("policy", ["kube", "drf"])
-def test_a_second_gate_still_holds_it_and_the_run_ends(policy):
-    engine = held_at_gate(gang(gated="ab"), policy=policy)
+@pytest.mark.parametrize(("gated", "minimum"), [("ab", 2), ("a", 3), ("", 4)])
+def test_a_run_waits_for_no_flush_if_a_second_gate_or_the_minimum_still_holds_it(policy, gated, minimum):
+    engine = held_at_gate(gang(gated, minimum), policy=policy)
     engine.delete("pod/a")
     engine.run()
-    assert not engine.bindings
+    assert (engine.bindings, engine.now) == ({}, 10 * SECOND)
     engine.core._check()
+
+
+def test_a_gang_below_its_minimum_starts_at_once_when_it_is_filled_after_a_deletion():
+    engine = held_at_gate(gang(gated="", minimum=4))
+    engine.delete("pod/a")
+    engine.run()
+    engine.apply(member("d").obj(), member("e").obj())
+    engine.run()
+    assert (len(engine.bindings), engine.now) == (4, 10 * SECOND)
 
 
 @pytest.mark.parametrize("policy", ["kube", "drf"])
