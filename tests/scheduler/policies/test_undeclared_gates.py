@@ -71,6 +71,26 @@ def test_random_outages_of_a_service_do_not_renew_the_wait():
     assert max(job["delay"] or 0 for job in replay.whole_jobs) < 2 * DAY
 
 
+def test_repairs_do_not_prolong_the_wait_if_some_node_is_always_down():
+    def ends_in_time(player):
+        assert player.engine.now < 2 * DAY * SECOND
+
+    rows = [row("first", duration=600, free=True), row("batch")]
+    options = {"policy": "fifo", "mtbf": "10d", "repair": "24h", "seed": 1, "on_instant": ends_in_time}
+    replay = replay_trace(rows, nodes="128x8gpu", plugins=[opens_unannounced(1000 * DAY)], **options)
+    assert starts(replay) == {"first": 0, "batch": None}
+    assert warnings_of(replay)
+
+
+@pytest.mark.parametrize("opens", [60 * HOUR, 1000 * DAY])
+def test_a_replay_that_a_service_prolongs_to_until_has_not_stopped_waiting(opens):
+    service = make_pod("service").owner("ReplicaSet", "s").annotation("column.gangsched.dev/free", "1")
+    trace = [{"gangsched_trace": 1}, {"t": 0, "add": [to_manifest(service.obj()), to_manifest(job("batch", "1m"))]}]
+    replay = replayed(trace, opens_unannounced(opens), policy="fifo", until="3d")
+    assert (starts(replay)["batch"] is not None) == (opens < 3 * DAY)
+    assert not warnings_of(replay)
+
+
 def test_a_far_expiry_of_another_gate_does_not_skip_the_opening():
     class Weekly:
         def pre_enqueue(self, pod):

@@ -7,7 +7,7 @@ checkpoint gets the same answers without storing anything.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from operator import attrgetter
 
 from gangsched.engine.scheduler import Scheduler
@@ -58,6 +58,12 @@ def gates_that_read_clock(core: Scheduler) -> Iterator[str]:
                 break
         else:
             watch.reads_at_last_check = reads
+
+
+def pods_held_by(core: Scheduler, gates: Collection[str]) -> set[str]:
+    """Return the keys of the pods whose job waits at one of these gates."""
+    held = (entity for entity in core.queue.waiting.parked if entity.gating_plugin in gates) if gates else ()
+    return {pod.key for entity in held for pod in entity.pods}
 
 
 def _holding_gates(core: Scheduler) -> Iterator[tuple[str, PreEnqueuePlugin]]:
