@@ -38,7 +38,7 @@ WITHIN_TEXT = {
     "https://a.example/x?key=[dropped]&part=2": [HASH],
     "psql [dropped]@10.0.0.7": ["user:sw0rdfish"],
     "psql [dropped]@db:5432": ["user:sw0rdfish"],
-    "psql [dropped]@db": ["user:Sw0rdfish", "user:sw0rd!fish", f"root:{HASH}"],
+    "psql [dropped]@db": ["user:Sw0rdfish", "user:sw0rd!fish", f"root:{HASH}", f"root:{UUID}"],
     "sqlplus [dropped]@localhost": ["user:sw0rdfish"],
     "git clone [dropped]@git-host:team/repo": ["ci:sw0rdfish"],
     "WANDB_API_KEY=[dropped] train": [HASH],
@@ -69,6 +69,7 @@ HARMLESS = {
     "api_key": ["", "none", "false", "$KEY", "[dropped 2]"],
     "pwd": ["/home/ann/train", "C:\\Users\\ann", "/home/ann/my runs", "/scratch/ResNet50Run2024"],
     "pass": ["first"],
+    "checkpoint": ["llama3:70b-instruct-q4_0@gpu0", "pytorch:2.1.0-cuda12.1-runtime@prod"],
     "id": [
         HASH,
         UUID,
@@ -304,7 +305,8 @@ def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
     secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
     secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
     secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy", "pinCode": 4711, "auth": {"phrase": "swordfish"}}
-    secrets |= {"sharedKey": "blue.horse.staple", "authHeader": "swordfish-123"}
+    secrets |= dict.fromkeys(("apiKeyProd", "sharedKey", "secretString", "credentialsJson", "basicAuth"), "blue-horse")
+    secrets |= {"partnerKey": "blue.horse.staple", "authHeader": "swordfish-123"}
     assert {name: ArgumentFilter().value("By", name, value) for name, value in words.items()} == words
     assert {ArgumentFilter().value("By", name, value) for name, value in secrets.items()} == {"[dropped]"}
     pair = {"name": "DB_PASSWORD", "value": "swordfish"}
