@@ -73,13 +73,29 @@ def test_random_outages_of_a_service_do_not_renew_the_wait():
 
 def test_repairs_do_not_prolong_the_wait_if_some_node_is_always_down():
     def ends_in_time(player):
-        assert player.engine.now < 2 * DAY * SECOND
+        assert player.engine.now <= (600 + 25 * HOUR + DAY) * SECOND
 
     rows = [row("first", duration=600, free=True), row("batch")]
     options = {"policy": "fifo", "mtbf": "10d", "repair": "24h", "seed": 1, "on_instant": ends_in_time}
     replay = replay_trace(rows, nodes="128x8gpu", plugins=[opens_unannounced(1000 * DAY)], **options)
     assert starts(replay) == {"first": 0, "batch": None}
     assert warnings_of(replay)
+
+
+def test_a_job_at_a_gate_awaits_a_listed_repair_after_25_hours(tmp_path):
+    outages = tmp_path / "outages.csv"
+    outages.write_text("node,down,up\nnode-1,30m,44h\n")
+    gate = opens_unannounced(30 * HOUR)
+    replay = replay_trace([row("batch", HOUR)], nodes="1x8gpu", plugins=[gate], policy="fifo", failures=outages)
+    assert (starts(replay), warnings_of(replay)) == ({"batch": 44 * HOUR}, [])
+
+
+def test_a_replay_waits_for_the_gate_of_a_gang_whose_gated_pod_was_deleted():
+    pods = [make_pod(name).requests(gpu=1).in_group("batch") for name in "abc"]
+    objects = [make_pod_group("batch").min_count(2), pods[0].gate("hold"), *pods[1:]]
+    added = {"t": 0, "add": [to_manifest(each.obj()) for each in objects]}
+    trace = [{"gangsched_trace": 1}, added, {"t": 10, "delete": [to_manifest(pods[0].obj())]}]
+    assert starts(replayed(trace, opens_unannounced(EVENING), policy="kube")) == {"batch": 197 * 330}
 
 
 @pytest.mark.parametrize("opens", [60 * HOUR, 1000 * DAY])

@@ -62,7 +62,7 @@ def gates_that_read_clock(core: Scheduler) -> Iterator[str]:
 
 def pods_held_by(core: Scheduler, gates: Collection[str]) -> set[str]:
     """Return the keys of the pods whose job waits at one of these gates."""
-    held = (entity for entity in core.queue.waiting.parked if entity.gating_plugin in gates) if gates else ()
+    held = (entity for entity in core.queue.waiting.parked if entity.gating_plugin in gates)
     return {pod.key for entity in held for pod in entity.pods}
 
 
