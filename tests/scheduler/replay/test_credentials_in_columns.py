@@ -39,6 +39,7 @@ WITHIN_TEXT = {
     "psql [dropped]@10.0.0.7": ["user:sw0rdfish"],
     "psql [dropped]@db:5432": ["user:sw0rdfish"],
     "psql [dropped]@db": ["user:Sw0rdfish", "user:sw0rd!fish", f"root:{HASH}", f"root:{UUID}"],
+    "psql [dropped]@postgres": ["app:my_s3cret_pass_2024", "admin:correct-horse-battery-9"],
     "sqlplus [dropped]@localhost": ["user:sw0rdfish"],
     "git clone [dropped]@git-host:team/repo": ["ci:sw0rdfish"],
     "WANDB_API_KEY=[dropped] train": [HASH],
@@ -302,6 +303,7 @@ def test_no_command_prints_the_credential_that_a_plugins_exception_quotes(comman
 def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
     words = {"key": "oldest", "groupKey": "user_id", "tenantKey": "gpuHours", "keys": ["team", "p90"], "auth": "none"}
     words |= {"tokenRefill": "30m", "tokenCost": 1500, "tokenBucket": {"size": 100, "refill": "1h"}}
+    words |= {"secretName": "prod", "credentialSource": "env"}
     secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
     secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
     secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy", "pinCode": 4711, "auth": {"phrase": "swordfish"}}
