@@ -51,7 +51,7 @@ _BEFORE_HOST = r"(?=@(?!sha\d+:))"
 _ADDRESS_WITH_ROLE = r"(?:user|group|owner|serviceAccount|mailto):[\w.+-]++@(?:[\w-]++\.)+[a-z]++(?![\w./(-]|:\d)"
 _REVISION = r"@(?:\d++|main|latest)(?![\w.:/(-])"
 _LONG_TAG = r"(?=v?\d)(?![\da-f-]{32})(?:[a-z\d]{1,15}+(?:[._+-]++|(?=@))){1,12}+"
-"""A size or a version and then short words, as in ``70b-instruct-q4_0``. A passphrase, a hash or a UUID is none."""
+"""A size or a version and then short words, as in ``70b-instruct-q4_0``. A hash or a UUID is none."""
 _TAG_AT_WORD = rf"(?:[a-z\d._+-]{{1,15}}+|{_LONG_TAG})@(?!localhost\b)[\w-]++(?![./(]|:\S)"
 """The end of a name such as ``llama:7b@fp16``. Nothing marks its last word as a host."""
 _FORMS = (

@@ -82,6 +82,25 @@ def test_repairs_do_not_prolong_the_wait_if_some_node_is_always_down():
     assert warnings_of(replay)
 
 
+def test_with_until_a_job_at_a_gate_awaits_every_repair():
+    options = {"policy": "fifo", "mtbf": "10d", "repair": "24h", "seed": 1, "until": "5d"}
+    replay = replay_trace([row("batch", DAY)], nodes="128x8gpu", plugins=[opens_unannounced(4 * DAY)], **options)
+    assert 4 * DAY <= starts(replay)["batch"] <= 4 * DAY + 330
+    assert not warnings_of(replay)
+
+
+def test_the_warning_also_comes_beside_a_gate_that_always_names_the_next_midnight():
+    class Daily:
+        def pre_enqueue(self, pod):
+            return unresolvable("the budget is spent") if pod.annotations.get("column.gangsched.dev/free") else None
+
+        def refusal_expires(self, pods, after):
+            return (after // (DAY * SECOND) + 1) * DAY * SECOND
+
+    rows = [row("batch"), row("costly", free=True)]
+    assert warnings_of(replayed(rows, opens_unannounced(1000 * DAY), Daily, policy="fifo"))
+
+
 def test_a_job_at_a_gate_awaits_a_listed_repair_after_25_hours(tmp_path):
     outages = tmp_path / "outages.csv"
     outages.write_text("node,down,up\nnode-1,30m,44h\n")
