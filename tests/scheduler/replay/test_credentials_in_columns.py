@@ -303,11 +303,13 @@ def test_no_command_prints_the_credential_that_a_plugins_exception_quotes(comman
 def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
     words = {"key": "oldest", "groupKey": "user_id", "tenantKey": "gpuHours", "keys": ["team", "p90"], "auth": "none"}
     words |= {"tokenRefill": "30m", "tokenCost": 1500, "tokenBucket": {"size": 100, "refill": "1h"}}
-    words |= {"secretName": "prod", "credentialSource": "env"}
+    words |= {"secretName": "prod", "credentialSource": "env", "tokenPolicy": "fair", "token_unit": "gpuHours"}
+    words |= {"tokenizer": "wordpiece"}
     secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
     secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
     secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy", "pinCode": 4711, "auth": {"phrase": "swordfish"}}
     secrets |= dict.fromkeys(("apiKeyProd", "sharedKey", "secretString", "credentialsJson", "basicAuth"), "blue-horse")
+    secrets |= dict.fromkeys(("tokenProd", "api_token_staging", "TOKEN_FOR_BILLING", "tokenString"), "blue-horse")
     secrets |= {"partnerKey": "blue.horse.staple", "authHeader": "swordfish-123"}
     assert {name: ArgumentFilter().value("By", name, value) for name, value in words.items()} == words
     assert {ArgumentFilter().value("By", name, value) for name, value in secrets.items()} == {"[dropped]"}
