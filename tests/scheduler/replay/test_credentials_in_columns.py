@@ -300,16 +300,23 @@ def test_no_command_prints_the_credential_that_a_plugins_exception_quotes(comman
     assert ("token=[dropped]" in result.stdout) == (exit_code == 0)
 
 
+def test_a_plain_word_is_dropped_wherever_the_name_speaks_of_a_credential():
+    with_suffix = "tokenProd api_token_staging APITokenProd token2Prod passphraseProd dbPassProd signingKeyProd jwtProd"
+    plurals = "apiKeys apiTokens privateKeys tokensByTeam"
+    ending_like_a_choice = "accessKeyForBucket tokenByScope apiKeyTestMode secretForEnv"
+    names = f"{with_suffix} {plurals} {ending_like_a_choice} requirepass hmacKey githubPat".split()
+    assert [name for name in names if ArgumentFilter().value("By", name, "blue-horse") != "[dropped]"] == []
+
+
 def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
     words = {"key": "oldest", "groupKey": "user_id", "tenantKey": "gpuHours", "keys": ["team", "p90"], "auth": "none"}
     words |= {"tokenRefill": "30m", "tokenCost": 1500, "tokenBucket": {"size": 100, "refill": "1h"}}
     words |= {"secretName": "prod", "credentialSource": "env", "tokenPolicy": "fair", "token_unit": "gpuHours"}
-    words |= {"tokenizer": "wordpiece"}
+    words |= {"tokenizer": "wordpiece", "tokenColumn": "usage", "pinTo": "rack", "apiKeySecretName": "prod"}
     secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
     secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
     secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy", "pinCode": 4711, "auth": {"phrase": "swordfish"}}
     secrets |= dict.fromkeys(("apiKeyProd", "sharedKey", "secretString", "credentialsJson", "basicAuth"), "blue-horse")
-    secrets |= dict.fromkeys(("tokenProd", "api_token_staging", "TOKEN_FOR_BILLING", "tokenString"), "blue-horse")
     secrets |= {"partnerKey": "blue.horse.staple", "authHeader": "swordfish-123"}
     assert {name: ArgumentFilter().value("By", name, value) for name, value in words.items()} == words
     assert {ArgumentFilter().value("By", name, value) for name, value in secrets.items()} == {"[dropped]"}
