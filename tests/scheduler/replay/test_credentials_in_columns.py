@@ -304,7 +304,8 @@ def test_a_plain_word_is_dropped_wherever_the_name_speaks_of_a_credential():
     with_suffix = "tokenProd api_token_staging APITokenProd token2Prod passphraseProd dbPassProd signingKeyProd jwtProd"
     plurals = "apiKeys apiTokens privateKeys tokensByTeam"
     ending_like_a_choice = "accessKeyForBucket tokenByScope apiKeyTestMode secretForEnv"
-    names = f"{with_suffix} {plurals} {ending_like_a_choice} requirepass hmacKey githubPat".split()
+    in_everyday_words = "decryptionKey signKey adminKey tls_key passCode pass_word redisPassProd pinCode hmacKey"
+    names = f"{with_suffix} {plurals} {ending_like_a_choice} {in_everyday_words} requirepass githubPat".split()
     assert [name for name in names if ArgumentFilter().value("By", name, "blue-horse") != "[dropped]"] == []
 
 
@@ -312,6 +313,7 @@ def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
     words = {"key": "oldest", "groupKey": "user_id", "tenantKey": "gpuHours", "keys": ["team", "p90"], "auth": "none"}
     words |= {"tokenRefill": "30m", "tokenCost": 1500, "tokenBucket": {"size": 100, "refill": "1h"}}
     words |= {"secretName": "prod", "credentialSource": "env", "tokenPolicy": "fair", "token_unit": "gpuHours"}
+    words |= {"designKey": "team", "passOrder": "oldest"}
     words |= {"tokenizer": "wordpiece", "tokenColumn": "usage", "pinTo": "rack", "apiKeySecretName": "prod"}
     secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
     secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
