@@ -6,6 +6,7 @@ import runpy
 import shutil
 import subprocess
 import sys
+from collections import defaultdict
 from functools import partial
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from tests.grove_manifests import nodes
 from tests.scheduler.cli.command import gangsched
 
 HERE = Path(__file__).parent
+SHARED = HERE / "shared"
 BENCH, BUILDER = HERE / "0.1.0-early/conform-and-bench", HERE / "0.1.0/builder-link"
 QUICK = sorted({file.parent for file in HERE.glob("*/*/case.json")} - {BENCH, BUILDER})
 
@@ -37,9 +39,15 @@ def tables_are_replayed_both_ways():
 
 @pytest.fixture
 def case(request, tmp_path, monkeypatch):
-    """The content of a case.json. The current folder is a copy of the case, because the programs write files."""
+    """The content of a case.json. The current folder is a copy of the case, because the programs write files.
+
+    The shared modules are copied too, and not put on ``sys.path``, because commands and workers load some by file name.
+    """
     monkeypatch.chdir(shutil.copytree(request.param, tmp_path / "case"))
-    return json.loads(Path("case.json").read_bytes())
+    content = json.loads(Path("case.json").read_bytes())
+    for module in content.get("shared", []):
+        shutil.copy(SHARED / module, Path.cwd())
+    return content
 
 
 def run_here(run_elsewhere, command, **options):
@@ -104,6 +112,13 @@ def test_the_flags_of_conform_and_bench_work(case, monkeypatch, no_full_collecti
 @pytest.mark.parametrize("case", [BUILDER], ids=["0.1.0"], indirect=True)
 def test_a_link_of_the_builder_opens(case):
     subprocess.run([sys.executable, case["python"]], check=True)  # it starts a server and a browser
+
+
+def test_no_case_has_its_own_copy_of_a_module():
+    places = defaultdict(list)
+    for module in HERE.glob("*/*/*.py"):
+        places[module.read_bytes()].append(module.relative_to(HERE).as_posix())
+    assert [copies for copies in places.values() if len(copies) > 1] == []
 
 
 @cases_with("args")
