@@ -2,6 +2,9 @@
 
 The excess measures one resource against the amounts of water-filling, whereas DRF evens out each queue's dominant
 resource. If those resources differ, even a perfect DRF allocation can have an excess.
+
+The check goes by each queue's mean use, so it misses a short phase. It leaves out Volcano's sessions and the user's own
+sorts.
 """
 
 from __future__ import annotations

@@ -44,7 +44,11 @@ class ScaleDowns:
             self._victims.give_back(job.key, INDEXES_FAILED, failed)
 
     def forget_lost_replicas(self, job: Expansion) -> None:
-        """Forget the replicas that a Volcano Job no longer has. Its controller deletes their ended pods too."""
+        """Forget the replicas that a Volcano Job no longer has. Its controller deletes their ended pods too.
+
+        If a scale-down leaves only succeeded pods in a task, ``TaskCompleted: CompleteJob`` completes the Job, which
+        Volcano lets run on. A failed pod still slows a Job that has one duration after its replica is removed.
+        """
         workloads = self._workloads
         if job.kind != VOLCANO_JOB or not workloads.done(job.key):
             return

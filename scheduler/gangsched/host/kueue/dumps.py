@@ -1,4 +1,8 @@
-"""Reads what a cluster's Kueue has already decided. Any field of a dumped Workload may be missing."""
+"""Reads what a cluster's Kueue has already decided. Any field of a dumped Workload may be missing.
+
+If the user applies a pending Workload again, its new ``spec.active`` and ``requeueState`` are read. If the user deletes
+a Workload, its job gets a new one at the end of the queue, active and without backoff.
+"""
 
 from __future__ import annotations
 

@@ -9,6 +9,9 @@ Complete`` in a ``dependsOn``.
 If the user deletes the pods that come first, an added pod that is not created yet goes on waiting until the workload is
 applied again. It stops waiting for the deleted pods once its step has a running pod, or a pod of its JobSet or TrainJob
 has succeeded.
+
+No pod is added either if the workload's pods have a PodGroup or a scheduling gate, or if Kueue queues the
+LeaderWorkerSet.
 """
 
 from __future__ import annotations

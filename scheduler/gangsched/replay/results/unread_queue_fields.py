@@ -2,6 +2,9 @@
 
 The replay does not warn of that itself. A policy without fair sharing is the usual baseline for one with it, and its
 shares are measured against the same weights.
+
+An example is a new ``spec.weight`` under ``fifo``. It can still move the excess, which is measured by the weights.
+Nothing is noted beside a user's own plugins.
 """
 
 from __future__ import annotations

@@ -3,6 +3,16 @@
 Much of a cluster's history follows from its scheduler's decisions: a victim's replacement exists because of the
 eviction, and a Volcano Job's pods appear when the job is admitted. Another scheduler would decide otherwise. So this
 module takes those consequences and the old admissions out, and the replay's host simulates them again.
+
+These are the rarer cases:
+
+- The pods of a JobSet's new Jobs replace the interrupted ones, if they have the label
+  ``jobset.sigs.k8s.io/jobset-uid``.
+- If Kueue admits a job again and its pods have new names, they replace the evicted ones that asked for the same
+  resources.
+- A PodGroup whose pods all wait loses its ``status.phase``.
+- A group, PersistentVolumeClaim or ResourceClaim that is deleted after its pod ran stays, since the pod may start
+  later. An object is deleted when a new one reuses its name.
 """
 
 from __future__ import annotations

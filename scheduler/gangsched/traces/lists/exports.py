@@ -1,6 +1,9 @@
 """Merges several exports of a cluster into one history.
 
 The exports list many objects again, and a later one lacks those that were deleted meanwhile.
+
+An unfinished pod that a later export lacks gets an estimated duration, unless its job has replaced it. If all pods of
+an owner have vanished and their job has finished, the replay takes their run from its Workload instead.
 """
 
 from __future__ import annotations

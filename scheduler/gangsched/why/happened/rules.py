@@ -1,4 +1,7 @@
-"""Asks a dumped workload's kind which rule has acted on its lost pods, and which limit would have saved it."""
+"""Asks a dumped workload's kind which rule has acted on its lost pods, and which limit would have saved it.
+
+For a retry limit such as ``backoffLimit`` or ``maxRetry``, a lower value than the advised one may be enough.
+"""
 
 from __future__ import annotations
 

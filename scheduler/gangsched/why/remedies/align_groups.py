@@ -23,7 +23,12 @@ class _Edit(NamedTuple):
 
 
 def align_groups(_cluster: Cluster, _finding: Finding, prover: Prover) -> Iterator[Remedy | None]:
-    """Give each group what its tree requires. One remedy mends all groups, because no part of it starts the job."""
+    """Give each group what its tree requires. One remedy mends all groups, because no part of it starts the job.
+
+    Each group gets the priority and the Workload of its root, and the policy and the disruption mode that its parent
+    requires. If some groups or all pods never preempt, every group gets ``Never``. The pods stay as they are, and the
+    remedy ``set-priority`` changes them.
+    """
     forest = prover.given.view.forest
     key = prover.goal.job.root
     if key is None or forest.root(key) is None:

@@ -1,6 +1,8 @@
 """Ends the jobs that a remedy waits for one after another, as in a real cluster.
 
 The order matters, because a smaller waiting job can take the first job's capacity before the last job has ended.
+
+The dry run ends the jobs in the listed order and in reverse, so any other order is untried.
 """
 
 from __future__ import annotations

@@ -31,6 +31,8 @@ def lower_requests(cluster: Cluster, finding: Finding, prover: Prover) -> Iterat
     """Lower the requests of the pods that do not fit, as little as the free room asks for. Their limits stay.
 
     If another role has a larger container of the same name, that is lowered too, unless it would lose more than 25 %.
+
+    It lowers CPU, memory or ephemeral storage by up to 10 %, or 25 % if the pod fits no empty node, and never devices.
     """
     if not finding.left or not cluster.nodes.infos:
         return

@@ -1,4 +1,8 @@
-"""Keeps the pods of admitted Workloads in the leaves that they were given."""
+"""Keeps the pods of admitted Workloads in the leaves that they were given.
+
+A real Kueue may leave a job that fits waiting until a node changes. gangsched also retries the job when a pod leaves a
+node or a job with a topology assignment ends.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Reads the topology assignments of a dumped Workload. Any field may be missing."""
+"""Reads the topology assignments of a dumped Workload. Any field may be missing.
+
+A dumped Workload occupies the capacity in its ``topologyAssignment``. A running job whose Workload is not in the dump
+occupies what its pods request. If a dump lacks the Topology, gangsched warns and admits by quota alone. But if the
+queue's status says that the Topology is really missing, the queue admits nothing.
+"""
 
 from __future__ import annotations
 

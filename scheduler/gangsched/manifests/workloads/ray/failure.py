@@ -28,7 +28,12 @@ def on_lost_pod_of_cluster(loss: LostPod) -> Reaction:
 
 
 def on_lost_pod_of_job(loss: LostPod) -> Reaction:
-    """The job fails with its submitter (checkSubmitterAndUpdateStatusIfNeeded), in a Job or in the head pod."""
+    """The job fails with its submitter (checkSubmitterAndUpdateStatusIfNeeded), in a Job or in the head pod.
+
+    A RayJob restarts if it loses its head under ``submissionMode: SidecarMode``, or loses its submitter more often than
+    ``submitterConfig.backoffLimit`` allows. When the restarts exceed ``spec.backoffLimit``, the RayJob fails, and keeps
+    its pods unless it has ``shutdownAfterJobFinishes``.
+    """
     spec, node_type = dig(loss.manifest, "spec"), loss.pod.labels.get(_NODE_TYPE)
     attempt = f"attempt {loss.used[_FAILURES]}"
     if node_type is None:

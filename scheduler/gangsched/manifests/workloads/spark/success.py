@@ -1,4 +1,7 @@
-"""When a SparkApplication succeeds, as in the Spark operator 2.5.2."""
+"""When a SparkApplication succeeds, as in the Spark operator 2.5.2.
+
+An application with ``restartPolicy: Always`` is not submitted again here after a success.
+"""
 
 from __future__ import annotations
 
