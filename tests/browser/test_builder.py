@@ -109,6 +109,48 @@ def test_apply_a_remedy_go_on_remove_and_undo(page):
     expect(caption(page)).to_have_text("Result: 6 of 7 pods bound")
 
 
+def test_back_brings_back_the_scenario_that_a_preset_or_an_import_has_replaced(page):
+    choose(page, "node-1")
+    # Both in one task, so that the edit has not reached the address when the preset replaces it.
+    page.get_by_label("Name", exact=True).evaluate(
+        """field => {
+          field.value = "edited-node";
+          field.dispatchEvent(new Event("input", { bubbles: true }));
+          document.querySelector("#presets [value=Preemption]").click();
+        }"""
+    )
+    settle(page)
+    click(page, "Preemption")
+    paste_text(page, tree_with())
+    outline = page.locator("#editor")
+    expect(outline).to_contain_text("workers")
+    for move, shown in [
+        (page.go_back, "serving"),
+        (page.go_back, "edited-node"),
+        (page.go_forward, "serving"),
+        (page.go_forward, "workers"),
+        (lambda: click(page, "Undo"), "serving"),
+    ]:
+        move()
+        expect(outline).to_contain_text(shown)
+
+
+@pytest.mark.slow
+def test_apply_keeps_the_class_that_an_edited_priority_displaces(page):
+    paste_text(page, tree_with(of_all={"priorityClassName": "high"}))
+    choose(page, "job")
+    enter(page, "Priority of the tree", "5")
+    choose(page, "w-0")
+    enter(page, "Pods", "10")
+    enter(page, "CPU", "2")
+    click(page, "Result")
+    page.get_by_role("button", name="Apply: add 1 node").click()
+    expect(caption(page)).to_have_text("Result: 10 of 10 pods bound")
+    choose(page, "job")
+    enter(page, "Priority of the tree", "")
+    expect(page.locator(".entry.kind-composite")).to_contain_text("priority 1000")
+
+
 @pytest.mark.slow
 def test_import_and_export(page):
     click(page, "Import YAML")

@@ -57,7 +57,7 @@ def _export(request: Document) -> Document:
 ACTIONS: Mapping[str, Callable[[Document], Document]] = {
     "cycle": lambda request: record(expand(request.get("rows"))),
     "fairness": lambda request: fairness(expand(request.get("rows"))),
-    "why": lambda request: why(expand(request.get("rows")), str(request.get("name"))),
+    "why": lambda request: why(checked_rows(request.get("rows")), str(request.get("name"))),
     "totals": _totals,
     "join": lambda request: {"rows": joined(checked_rows(request.get("rows")), str(request.get("id")))},
     "copy": _copy,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 Manifest = dict[str, Any]
@@ -41,3 +42,12 @@ def merge_patch_between(old: Manifest, new: Manifest) -> Manifest:
             nested = isinstance(value, dict) and isinstance(old.get(key), dict)
             patch[key] = merge_patch_between(old[key], value) if nested else value
     return patch
+
+
+def leaves(document: Manifest, path: Path = ()) -> Iterator[tuple[Path, Any]]:
+    """Each value that has no further keys, with its path. A list is one value, as in a merge patch."""
+    for key, value in document.items():
+        if isinstance(value, dict) and value:
+            yield from leaves(value, (*path, key))
+        else:
+            yield (*path, key), value

@@ -123,9 +123,11 @@ def test_the_fairness_view_keeps_the_pods_of_a_deployment_that_is_then_paused():
     assert requested_gpus(in_two_stages(3, deployment("v1"), deployment("v2", gpus=4, paused=True))) == 8 * 3
 
 
-def test_the_fairness_view_replaces_the_pods_of_a_dump_and_its_export_blames_no_absent_scheduler():
+@pytest.mark.parametrize("spare_gpus", [8, 4])
+def test_the_fairness_view_replaces_the_pods_of_a_dump_and_its_export_blames_no_absent_scheduler(spare_gpus):
+    """With 4 spare GPUs, the command's queue holds the same as the view's, but requests twice as much."""
     *dump, update = imported(f"{(ROLLOUT / 'dump.yaml').read_text()}---\n{(ROLLOUT / 'new-image.yaml').read_text()}")
-    rows = [*dump, row("node", "spare", cpu=96, memory="1Ti", gpu=8), update | {"stage": "2"}]
+    rows = [*dump, row("node", "spare", cpu=96, memory="1Ti", gpu=spare_gpus), update | {"stage": "2"}]
     assert requested_gpus(rows) == 8 * 3
     assert ask("export", rows, view="fairness")["note"].endswith("applies all stages and edits at once.")
 

@@ -18,6 +18,7 @@ let view = "cycle";
 let addressIsDamaged = false;
 let revision = 0;
 let requests = Promise.resolve();
+let newEntries = Promise.resolve();
 
 function open(scenario) {
   rewind();
@@ -27,9 +28,24 @@ function open(scenario) {
   switchTo(scenario.view ?? "cycle");
 }
 
+/** The replaced scenario stays in the browser's history, with any edit that has not reached the address yet. */
+function openInNewEntry(scenario) {
+  if (JSON.stringify(scenario.rows) !== JSON.stringify(rows)) {
+    const replaced = encode({ rows, view });
+    newEntries = newEntries.then(async () => {
+      history.replaceState(null, "", await replaced);
+      history.pushState(null, "");
+    });
+  }
+  open(scenario);
+}
+
 async function openAddress() {
+  const mine = ++revision; // the scenario that is shown must not overwrite the entry that Back has reached
+  $("main").setAttribute("aria-busy", "true");
   const fallback = start.imported ?? start.presets[0];
   const scenario = location.hash ? await decode(location.hash) : fallback;
+  if (mine !== revision) return;
   open(scenario ?? fallback);
   addressIsDamaged = !scenario;
 }
@@ -50,6 +66,7 @@ function refreshAfter(milliseconds) {
   $("#undo").disabled = !canUndo();
   setTimeout(async () => {
     const hash = await encode({ rows, view });
+    await newEntries;
     if (!isLatest()) return;
     history.replaceState(null, "", hash);
     requests = requests.then(() => isLatest() && askForView());
@@ -107,10 +124,12 @@ changes.addEventListener("rows", () => onChange(0));
 changes.addEventListener("edit", () => onChange(TYPING_PAUSE_MILLISECONDS));
 changes.addEventListener("busy", () => $("main").setAttribute("aria-busy", "true"));
 window.addEventListener("hashchange", openAddress);
-$("#presets").append(...start.presets.map((each) => button(each.title, () => open(each), { value: each.title })));
+for (const each of start.presets) {
+  $("#presets").append(button(each.title, () => openInNewEntry(each), { value: each.title }));
+}
 for (const each of $("#views").children) each.onclick = () => switchTo(each.value);
 $("#undo").onclick = undo;
-$("#import").onclick = () => openImport(open);
+$("#import").onclick = () => openImport(openInNewEntry);
 $("#export").onclick = () => openExport(view);
 $("#share").onclick = copyLink;
 await openAddress();
