@@ -149,6 +149,13 @@ def test_a_secret_stays_out_of_the_scenario():
     assert "Secret" in found["notes"][0]
 
 
+def test_an_import_loses_the_labels_that_name_a_credential():
+    keys = ("encryption-key", "signing-key", "masterKey", "password-prod", "ssh-key", "authorization", "jwt")
+    labels = ", ".join(f"{key}: swordfish" for key in keys)
+    (node,) = imported(f"{{apiVersion: v1, kind: Node, metadata: {{name: a, labels: {{{labels}, zone: north}}}}}}")
+    assert node["labels"] == ", ".join(f"{key}=dropped-1" for key in keys) + ", zone=north"
+
+
 @pytest.mark.parametrize(
     "text, message",
     [

@@ -15,20 +15,6 @@ def filtered(*manifests, keep=()):
     return [one_file.filtered(each) for each in manifests]
 
 
-def label_after_filter(key, value=SECRET):
-    (kept,) = filtered(node("n", labels={key: value}))
-    return kept["metadata"]["labels"][key]
-
-
-@pytest.mark.quick(every=1)
-def test_only_a_key_that_surely_names_a_credential_loses_its_value():
-    sure = "db-password example.com/API_KEY apikey authToken client-secret db_pass password2 aws.credentials"
-    assert {label_after_filter(key) for key in sure.split()} == {"dropped-1"}
-    harmless = "secret-store token-limit password-policy pull-secret cost_per_token key first-pass token.example.com/a"
-    assert {label_after_filter(key) for key in harmless.split()} == {SECRET}
-    assert [label_after_filter("has-password", flag) for flag in ("true", "false", "")] == ["true", "false", ""]
-
-
 def test_a_short_number_stays_so_that_a_comparison_finds_the_same_node():
     term = {"matchExpressions": [{"key": "example.com/token", "operator": "Gt", "values": ["2"]}]}
     affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
@@ -48,6 +34,16 @@ def test_an_annotation_stays_if_the_user_asks_for_it():
     annotated = pod("p", meta={"annotations": {"column.gangsched.dev/token": SECRET}})
     (kept,) = filtered(annotated, keep=["column.*"])
     assert kept["metadata"]["annotations"] == {"column.gangsched.dev/token": SECRET}
+
+
+def test_a_label_that_the_user_asks_for_stays_with_what_selects_it():
+    term = {"matchExpressions": [{"key": "secret-store", "operator": "In", "values": ["vault"]}]}
+    affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
+    manifests = [node("n", labels={"secret-store": "vault", "zone": "a"}), pod("p", affinity=affinity)]
+    one_file = FileFilter(["secret-store", "zone"])
+    assert list(map(one_file.filtered, manifests)) == manifests
+    assert (list(one_file.warnings()), one_file.dropped) == ([], set())
+    assert "vault" not in json.dumps(filtered(*manifests))
 
 
 def test_selectors_and_tolerations_find_the_same_nodes():

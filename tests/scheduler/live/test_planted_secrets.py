@@ -443,11 +443,7 @@ def test_a_run_folder_and_a_report_hold_no_credential_of_a_plugins_argument():
     assert secrets_in(*files.values()) == []
     assert has_received_its_secrets()
     stored = json.loads(files["config.json"])["profiles"]["default-scheduler"]["args"]["Prices"]
-    assert stored == HARMLESS_ARGUMENTS | {
-        **dict.fromkeys(("apiToken", "url", "client"), "[dropped]"),
-        "service": {"headers": {"Authorization": "[dropped]"}, "mirrors": ["[dropped 2]"]},
-        "env": [{"name": "DB_PASSWORD", "value": "[dropped]"}],
-    }
+    assert stored == HARMLESS_ARGUMENTS | dict.fromkeys(SECRET_ARGUMENTS, "[dropped]")
     for name in ("run.json", "report.html"):
         assert all(text in files[name] for text in ("Prices.apiToken=[dropped]", "Prices.labelKey=example.com/tier"))
 

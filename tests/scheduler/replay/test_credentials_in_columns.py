@@ -1,144 +1,23 @@
-"""What people share holds no credential from a table's columns or a plugin's error, and loses nothing else."""
+"""What people share holds no credential from a table's columns or a plugin's error, and --keep brings a value back."""
 
 import csv
 import json
+import shlex
 from pathlib import Path
 
 import pytest
 
-from gangsched import compare, replay_trace, sweep
-from gangsched.redaction.cells import replacements
-from gangsched.redaction.plugin_arguments import ArgumentFilter
+from gangsched import GangschedError, compare, replay_trace, sweep
 from gangsched_framework.api import unresolvable
 from tests.scheduler.cli.command import gangsched
 
 KEY = "madeUp0Key4711"
 HASH = "4f2a9c0e" * 5
-UUID = "123e4567-e89b-12d3-a456-426614174000"
-
-NAMED = [
-    *((column, "swordfish") for column in ("password", "db_pw", "hf_token", "wandb_api_key", "clientSecret")),
-    ("password", "123456"),
-    ("wandb_key", HASH),
-    ("github_pat", HASH),
-    ("hf_token_prod", UUID),
-    ("key", KEY),
-    ("aws_secret_access_key", "/adeUp0Key4711abcd/efGH"),
-]
-WITHIN_TEXT = {
-    "https://[dropped]@git.example.com/a.git": ["ci:swordfish", "ci:sword/fish", ":swordfish", HASH],
-    "psql [dropped]@db.example.com:5432/jobs": ["ci:swordfish"],
-    f"git checkout {HASH}; train --token=[dropped] -p gpu": ["swordfish", KEY],
-    "train --api-key [dropped] --lr 0.1": ["abc123"],
-    "train --key [dropped]": [KEY],
-    '["train","--token",[dropped],"--fast"]': ['"swordfish"'],
-    "['train', '--api-key', [dropped]]": ["'swordfish'"],
-    "train --token \\\n    [dropped] --fast": ["swordfish"],
-    "train --token  [dropped]": ["swordfish"],
-    "https://a.example/x?key=[dropped]&part=2": [HASH],
-    "psql [dropped]@10.0.0.7": ["user:sw0rdfish"],
-    "psql [dropped]@db:5432": ["user:sw0rdfish"],
-    "psql [dropped]@db": ["user:Sw0rdfish", "user:sw0rd!fish", f"root:{HASH}", f"root:{UUID}"],
-    "psql [dropped]@postgres": ["app:my_s3cret_pass_2024", "admin:correct-horse-battery-9"],
-    "sqlplus [dropped]@localhost": ["user:sw0rdfish"],
-    "git clone [dropped]@git-host:team/repo": ["ci:sw0rdfish"],
-    "WANDB_API_KEY=[dropped] train": [HASH],
-    "PGPASSWORD=[dropped] psql": ["'sword fish'"],
-    '{"lr": 0.1, "secret": [dropped]}': ['"swordfish"'],
-    "İİİİİİİİİİİİ [dropped]": ["hf_" + KEY * 3, "ghp_" + KEY * 3, "sk-" + HASH, "AKIA" + "MADEUP0123456789"],
-    "https://a.example/x?X-Amz-Signature=[dropped]&part=2": [HASH],
-    "https://a.example/x?code=[dropped]": [HASH],
-    "https://hooks.slack.com/[dropped]": ["services/T0/B0/abc"],
-    "curl -H 'Authorization: Bearer [dropped]' a.example": ["swordfish"],
-    "curl -u ci:[dropped] a.example": ["swordfish"],
-    "docker login -u ci -p [dropped] a.example": ["swordfish"],
-    "mysql -uci -p[dropped] jobs": ["swordfish"],
-    "wandb login [dropped] && train": [HASH],
-    "echo [dropped]": ["-----BEGIN RSA PRIVATE KEY-----\nabc"],
-}
-HARMLESS = {
-    "tokens": ["123456789"],
-    "time_to_first_token": ["1234.5", "18000", "2.5e-3", "120 ms", "1m30s"],
-    "input_token": ["1e6"],
-    "eos_token": ["</s>"],
-    "tokenizer": ["wordpiece", "Llama3Instruct70B"],
-    "project_key": ["VISION"],
-    "cache_key": [HASH, KEY],
-    "trial_key": [HASH, UUID],
-    "api_key_id": [KEY],
-    "secret_name": ["db-login"],
-    "api_key": ["", "none", "false", "$KEY", "[dropped 2]"],
-    "pwd": ["/home/ann/train", "C:\\Users\\ann", "/home/ann/my runs", "/scratch/ResNet50Run2024"],
-    "pass": ["first"],
-    "checkpoint": ["llama3:70b-instruct-q4_0@gpu0", "pytorch:2.1.0-cuda12.1-runtime@prod"],
-    "id": [
-        HASH,
-        UUID,
-        KEY * 2,
-        "01ARZ3NDEKTSV4RRFFQ69G5FAV",
-        "hf_llama_3_8b_instruct_finetune",
-        "sk-learn-baseline-run-3",
-        "hf_meta-llama_Meta-Llama-3.1-70B-Instruct_lora_r16_alpha32_lr2e-4_ep3",
-        "metric:nDCG@10",
-        "train:resnet50@a100",
-        "qwen2.5:14b@gpu0",
-    ],
-    "owner": ["ann@example.com", "owner:ann@example.com", "user:Ann.Lee2@example.com"],
-    "source": [
-        "ssh://git@git.example.com/a.git",
-        "git@git.example.com:team/a.git",
-        "git+https://git.example.com:8443/a.git@main",
-        f"https://git.example.com/commit/{HASH}?country_code=US&key=loss",
-        "abfss://data@store.dfs.core.windows.net/a",
-        f"docker://python:3.15@sha256:{HASH}",
-        "model:v2@prod",
-        "llama3:70b@main",
-        "gs://asia-southeast1-training-data/ImageNetLargeScaleVisualRecognition",
-    ],
-    "command": [
-        f"git checkout {HASH} && mkdir -p out && srun -p gpu python -u train.py",
-        "docker run -u 1000:1000 -p 80:80 token:1.2",
-        "train --max_tokens=512 --num_key_value_heads 8 --sort-key=length --pin_memory=True --pad_token '[PAD]'",
-        "train --token=$HF_TOKEN --password ${PW} --use_auth_token --fast --token-file /run/token",
-        "GOOGLE_APPLICATION_CREDENTIALS=/etc/gcp.json train --secret-name db",
-        "train --image_token <image> --placeholder_token='<cat-toy>'",
-        '["train", "--use_auth_token", "--fast", "--max_tokens", "512", "token", "bucket"]',
-        "fix the password reset and the token bucket",
-    ],
-}
 
 
 @pytest.fixture(autouse=True)
 def in_own_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-
-
-def test_a_cell_is_dropped_whole_if_its_column_names_a_credential():
-    assert [(column, cell) for column, cell in NAMED if replacements(column, [cell]) != {cell: "[dropped]"}] == []
-
-
-def test_a_text_loses_only_its_credential():
-    expected = {shared.replace("[dropped]", each): shared for shared, own in WITHIN_TEXT.items() for each in own}
-    found = {cell: replacements("note", ["İ" * 30, "two\nlines", cell, "last"]).get(cell) for cell in expected}
-    assert found == expected
-
-
-def test_the_search_of_a_column_misses_no_kind_of_token():
-    prefixes = "hf_ ghs_ github_pat_ glpat- sk_live_ rk_test_ xoxb- ASIA AIza ya29. eyJ npm_ pypi-Ag nvapi- dckr_pat_"
-    tokens = [prefix + KEY * 2 for prefix in (*prefixes.split(), "hvs.", "SG.", "sk-")]
-    names = "passphrase pwd pw psk secret credentials bearer cookie jwt token apiKey access_key auth private_key pat"
-    options = [f"--{name}={KEY}" for name in names.split()]
-    assert [cell for cell in (*tokens, *options) if not replacements("note", [cell])] == []
-
-
-def test_harmless_cells_stay_whole():
-    assert {column: lost for column, cells in HARMLESS.items() if (lost := replacements(column, cells))} == {}
-
-
-def test_cells_that_differ_only_in_their_credentials_keep_apart_in_any_order():
-    expected = {"a --token=x1": "a --token=[dropped]", "a --token=x2": "a --token=[dropped 2]"}
-    expected["b --token=x2"] = "b --token=[dropped]"
-    assert replacements("command", expected) == replacements("command", reversed(expected)) == expected
 
 
 def table():
@@ -177,7 +56,7 @@ def test_a_run_folder_has_no_credential_but_a_plugin_and_the_result_do(full_engi
     assert files_with_key("run") == []
     for rows in map(rows_of, ("run/groups.csv", "run/whole_jobs.csv")):
         assert [row["api_key"] for row in rows] == ["[dropped 2]", "[dropped]", "[dropped 2]", "[dropped 3]"]
-        assert {(row["repo"], row["commit"]) for row in rows} == {("https://[dropped]@git.example.com/a.git", HASH)}
+        assert {(row["repo"], row["commit"]) for row in rows} == {("[dropped]", HASH)}
 
 
 def annotated_pod():
@@ -300,27 +179,109 @@ def test_no_command_prints_the_credential_that_a_plugins_exception_quotes(comman
     assert ("token=[dropped]" in result.stdout) == (exit_code == 0)
 
 
-def test_a_plain_word_is_dropped_wherever_the_name_speaks_of_a_credential():
-    with_suffix = "tokenProd api_token_staging APITokenProd token2Prod passphraseProd dbPassProd signingKeyProd jwtProd"
-    plurals = "apiKeys apiTokens privateKeys tokensByTeam"
-    ending_like_a_choice = "accessKeyForBucket tokenByScope apiKeyTestMode secretForEnv"
-    in_everyday_words = "decryptionKey signKey adminKey tls_key passCode pass_word redisPassProd pinCode hmacKey"
-    names = f"{with_suffix} {plurals} {ending_like_a_choice} {in_everyday_words} requirepass githubPat".split()
-    assert [name for name in names if ArgumentFilter().value("By", name, "blue-horse") != "[dropped]"] == []
+TAKES_ARGUMENTS = """
+class Prices:
+    def __init__(self, args, handle):
+        pass
+
+    def sort_key(self, job):
+        return job.arrival
+"""
 
 
-def test_a_plain_word_stays_in_an_argument_unless_it_may_be_a_password():
-    words = {"key": "oldest", "groupKey": "user_id", "tenantKey": "gpuHours", "keys": ["team", "p90"], "auth": "none"}
-    words |= {"tokenRefill": "30m", "tokenCost": 1500, "tokenBucket": {"size": 100, "refill": "1h"}}
-    words |= {"secretName": "prod", "credentialSource": "env", "tokenPolicy": "fair", "token_unit": "gpuHours"}
-    words |= {"designKey": "team", "passOrder": "oldest"}
-    words |= {"tokenizer": "wordpiece", "tokenColumn": "usage", "pinTo": "rack", "apiKeySecretName": "prod"}
-    secrets = dict.fromkeys(("password", "apiKey", "token", "pw", "db_pass", "passwordProd"), "swordfish")
-    secrets |= dict.fromkeys(("signingKey", "encryption_key", "masterKey", "jwt"), "changeme")
-    secrets |= {"key": KEY, "myKey": "ZqxTpLmvKdQwErTy", "pinCode": 4711, "auth": {"phrase": "swordfish"}}
-    secrets |= dict.fromkeys(("apiKeyProd", "sharedKey", "secretString", "credentialsJson", "basicAuth"), "blue-horse")
-    secrets |= {"partnerKey": "blue.horse.staple", "authHeader": "swordfish-123"}
-    assert {name: ArgumentFilter().value("By", name, value) for name, value in words.items()} == words
-    assert {ArgumentFilter().value("By", name, value) for name, value in secrets.items()} == {"[dropped]"}
-    pair = {"name": "DB_PASSWORD", "value": "swordfish"}
-    assert ArgumentFilter().value("By", "env", pair) == pair | {"value": "[dropped]"}
+def with_argument(value=HASH):
+    Path("prices.py").write_text(TAKES_ARGUMENTS)
+    return ["--plugin=prices.py:Prices", f"--plugin-arg=Prices.account={value}"]
+
+
+def advised_flags(result):
+    """The flags that the notes on stderr name."""
+    assert result.exit_code in (0, 1), result.stderr
+    notes = [line.partition("if they hold none, replay with ")[2] for line in result.stderr.splitlines()]
+    return shlex.split(" ".join(notes))
+
+
+def test_the_note_of_a_replay_names_the_flags_that_bring_all_values_back():
+    command = ["replay", table(), "--nodes=1x8gpu", *with_argument(), "--out=run"]
+    flags = advised_flags(gangsched(*command))
+    assert flags[1::2] == ["name", "api_key", "repo", "Prices.account"]
+    assert [HASH in Path("run", file).read_text() for file in ("run.json", "config.json")] == [False, False]
+
+    assert advised_flags(gangsched(*command, *flags)) == []
+    assert not any("[dropped" in file.read_text() for file in Path("run").iterdir())
+    assert [HASH in Path("run", file).read_text() for file in ("run.json", "config.json")] == [True, True]
+    assert rows_of("run/whole_jobs.csv")[0]["api_key"] == f"{KEY}2"
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("sweeps_without_workers")
+@pytest.mark.parametrize(
+    "command, values, names",
+    [
+        (["replay"], HASH, {"Prices.account", "name"}),
+        (["compare", "--by=api_key", "-j1"], f"{HASH},{HASH}0", {"Prices.account", "api_key", "name"}),
+        (["sweep", "--by=api_key", "--require=wait_max<=150s", "-j1"], HASH, {"Prices.account", "api_key"}),
+    ],
+)
+def test_the_notes_of_a_report_name_the_flags_that_bring_its_values_back(command, values, names):
+    command = [*command, table(), "--nodes=1x8gpu", *with_argument(values), "--report=report.html", "-ojson"]
+    result = gangsched(*command)
+    flags = advised_flags(result)
+    assert set(flags[1::2]) == names
+    assert HASH not in result.stdout + Path("report.html").read_text(encoding="utf-8")
+
+    result = gangsched(*command, *flags)
+    assert advised_flags(result) == []
+    assert f"Prices.account={HASH}" in Path("report.html").read_text(encoding="utf-8")
+    assert (f"{KEY}2" in result.stdout) == ("api_key" in names)
+
+
+def test_config_view_shows_an_argument_only_with_keep():
+    command = ["config", "view", *with_argument(), "-ojson"]
+    assert [HASH in gangsched(*command, *keep).stdout for keep in ([], ["--keep=Prices.*"])] == [False, True]
+
+
+def jobs_with(column, cells):
+    return [{"submit": 0, "duration": 100, "gpus": 8, column: cell} for cell in cells]
+
+
+def longest_waits(compared):
+    return {(row["value"], row["run"]): row["wait_max"] for row in compared.by}
+
+
+def test_the_marks_of_folders_with_other_jobs_share_no_row():
+    for month, models in (("jan", "ab"), ("feb", "bc")):
+        jobs = jobs_with("command", [f"train --model {each}" for each in models])
+        replay_trace(jobs, "1x8gpu", policy="fifo", out=month, quiet=True)
+    notes = []
+    compared = compare(runs=["jan", "feb"], by="command", require="wait_max<=1x", on_note=notes.append)
+    assert longest_waits(compared) == {
+        (f"{mark} in {month}", month): wait
+        for month in ("jan", "feb")
+        for mark, wait in (("[dropped]", 0), ("[dropped 2]", 100))
+    }
+    assert notes[-1].endswith("replay with --keep command")
+
+
+def test_a_dropped_name_joins_no_other_and_takes_none_with_it():
+    jobs = jobs_with("name", [f"train --token={KEY}", "train --lr 0.1"])
+    compared = compare(jobs, "1x8gpu", policies=["fifo"], by="name", quiet=True)
+    assert longest_waits(compared) == {("[dropped]", "fifo"): 0, ("train --lr 0.1", "fifo"): 100}
+
+
+@pytest.mark.parametrize("cell", [["train", "--wandb", KEY], {"wandb": KEY}])
+def test_a_cell_from_python_need_not_be_text(cell):
+    replay_trace(jobs_with("command", [cell]), "1x8gpu", out="run", quiet=True)
+    assert files_with_key("run") == []
+
+
+def test_an_error_loses_a_whole_command_that_begins_like_another():
+    class Raises:
+        def sort_key(self, job):
+            if "wandb" in job.columns["command"]:
+                raise OSError(f"cannot price {job.columns['command']} today")
+            return 0
+
+    jobs = jobs_with("command", ["train --lr 0.1", "train --lr 0.1 --wandb swordfish"])
+    with pytest.raises(GangschedError, match=r"cannot price \[dropped\] today"):
+        compare(jobs, "1x8gpu", plugins=[Raises], quiet=True)

@@ -73,6 +73,7 @@ EXAMPLES = {
     "evicted": "resume",
     "restart_cost": "1s",
     "grace": "1s",
+    "keep": "command",
 }
 """A value for the flag of each option that can change a result. None if the flag takes no value."""
 CHANGE_NO_RESULT = {"tracing", "logging", "idle", "check", "full_engine", "causes", "out", "quiet"}
