@@ -263,6 +263,17 @@ def test_the_marks_of_folders_with_other_jobs_share_no_row():
     assert notes[-1].endswith("replay with --keep command")
 
 
+def test_folders_with_other_jobs_share_the_rows_that_all_commands_keep():
+    for month, keys in (("jan", "ab"), ("feb", "bc")):
+        jobs = jobs_with("api_key", [KEY + each for each in keys])
+        replay_trace(jobs, "1x8gpu", policy="fifo", keep="api_key", out=month, quiet=True)
+    command = ["compare", "jan", "feb", "--by=api_key", "-ojson"]
+    result = gangsched(*command)
+    assert KEY not in result.stdout
+    rows = json.loads(gangsched(*command, *advised_flags(result)).stdout)["by"]
+    assert {row["run"]: row["wait_max"] for row in rows if row["value"] == f"{KEY}b"} == {"jan": 100, "feb": 0}
+
+
 def test_a_dropped_name_joins_no_other_and_takes_none_with_it():
     jobs = jobs_with("name", [f"train --token={KEY}", "train --lr 0.1"])
     compared = compare(jobs, "1x8gpu", policies=["fifo"], by="name", quiet=True)
