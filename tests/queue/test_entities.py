@@ -46,11 +46,11 @@ def test_a_tree_knows_its_members_their_rejectors_and_their_order(
         assert {info.pod.name for info in entity.members()} == set(model)
         if model:
             entity._check(forest)
-        ordered = entity.ordered(forest.tree(entity.key))
+        ordered = entity.ordered(forest.tree(entity.key), forest)
         assert list(ordered) == [key(leaf) for leaf in "ab" if any(i.pod.group_name == leaf for i in model.values())]
         for leaf_key, infos in ordered.items():
             members = [info for info in model.values() if info.pod.group_key == leaf_key]
-            assert infos == sorted(members, key=member_order)
+            assert infos == sorted(members, key=lambda info: member_order(forest.ties, info))
 
 
 def test_the_pods_that_the_tasks_need_are_tried_before_all_optional_ones():
@@ -60,4 +60,4 @@ def test_the_pods_that_the_tasks_need_are_tried_before_all_optional_ones():
     for name in ("aide-0", "driver-0", "driver-1", "worker-0", "worker-1", "worker-2"):
         entity.insert(gang.key, QueuedPodInfo(pod(name, "g", labels={TASK_NAME: name.partition("-")[0]}), 0))
     required, optional = ["driver-0", "worker-0", "worker-1"], ["aide-0", "driver-1", "worker-2"]
-    assert [info.pod.name for info in entity.ordered(forest.tree(gang.key))[gang.key]] == required + optional
+    assert [info.pod.name for info in entity.ordered(forest.tree(gang.key), forest)[gang.key]] == required + optional

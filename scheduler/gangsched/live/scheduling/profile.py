@@ -11,6 +11,7 @@ from gangsched.manifests.dumps.own_scheduler import OWN_SCHEDULER
 from gangsched.manifests.reading.names import DNS_SUBDOMAIN
 from gangsched_framework.errors import ConfigurationError
 from gangsched_framework.pod_spec import Requirement
+from gangsched_framework.stated_gates import ASYNC_PREEMPTION
 
 
 def live_config(config: SchedulerConfig, name: str | None, allow_preemption: bool) -> SchedulerConfig:
@@ -48,9 +49,11 @@ def live_config(config: SchedulerConfig, name: str | None, allow_preemption: boo
         for point in ("postFilter", "podGroupPostFilter"):  # DynamicResources frees claims there, and evicts nobody
             points[point] = tuple(ref for ref in points.get(point, ()) if ref.name == "DynamicResources")
     profile = evolve(profile, scheduler_name=name, points={point: refs for point, refs in points.items() if refs})
-    # Turn async preemption off. The host evicts in the background anyway, and the plugin's PreEnqueue gate would stay
-    # closed after a failed eviction.
-    gates = FeatureGates({"SchedulerAsyncPreemption": False}, start=config.gates)
+    # Put async preemption back to its default, which is off. The host evicts in the background anyway, and the plugin's
+    # PreEnqueue gate would stay closed after a failed eviction.
+    gates = config.gates
+    if gates[ASYNC_PREEMPTION]:
+        gates = FeatureGates({gate: is_on for gate, is_on in gates.changes().items() if gate != ASYNC_PREEMPTION})
     return evolve(config, profiles=(profile,), gates=gates)
 
 

@@ -46,8 +46,8 @@ def _members_of(listed: ListedJob) -> Members:
     groups = [(PodGroup.kind, name) for name in sorted(gangs)]
     if isinstance(root, CompositePodGroup):
         groups.insert(0, (root.kind, root.name))
-    # A cycle tries the gangs by name, and then each gang's pods by name.
-    numbers = sorted(range(len(pods)), key=lambda number: (pods[number].group_name, pods[number].name))
+    # A cycle tries the gangs by name, and then each gang's pods in the order of their creation.
+    numbers = sorted(range(len(pods)), key=lambda number: pods[number].group_name)
     gang_numbers = {name: number for number, name in enumerate(gangs)}
     return Members(
         root=groups[0] if groups else ("pod", root.name),
