@@ -30,6 +30,8 @@ class Waiting:
 
     pod: Pod
     time: int
+    number: int
+    """Its number among all the pods that have entered the queue."""
     attempts: int = 0
     rejected: set[str] = field(factory=set)
     pending: set[str] = field(factory=set)
@@ -60,7 +62,7 @@ class Entity:
 class Naive:
     def __init__(self, *, reverse: bool = False, version: str = "1.38") -> None:
         self.version = version
-        self.now = self.failures = 0
+        self.now = self.failures = self.entered = 0
         self.groups: dict[EntityKey, Group] = {}
         self.known: dict[str, Pod] = {}
         self.held: set[EntityKey] = set()
@@ -100,7 +102,7 @@ class Naive:
     def sorted_members(self, entity: Entity) -> list[Waiting]:
         def order(each: Waiting) -> Any:
             path = [(group.name, group.key.kind) for group in reversed(self.chain(each.pod.group_key))]
-            return (path, -each.pod.priority, -each.attempts, each.time, each.first_failure, each.pod.name)
+            return (path, -each.pod.priority, -each.attempts, each.time, each.first_failure, each.number)
 
         return sorted(entity.members, key=order)
 
@@ -287,7 +289,8 @@ class Naive:
         self.event("UnscheduledPod/Add", None, new, lambda other: bool(other.group_name))
 
     def enqueue(self, new: Pod) -> None:
-        member = Waiting(new, self.now)
+        self.entered += 1
+        member = Waiting(new, self.now, self.entered)
         if new.group_name:
             self.place_members(member)
         else:

@@ -639,8 +639,7 @@ def test_the_nomination_of_a_gated_pod_counts() -> None:
 # test_nominator.py
 
 
-def test_members_go_by_attempts_falling_then_time_then_name() -> None:
-    # This is the order of v1.37.2.
+def test_members_go_by_attempts_falling_then_time_then_creation() -> None:
     cluster = Cluster()
     cluster.add_group(group("g", 1))
     cluster.add_pod(pod("b", "g"))
@@ -650,7 +649,7 @@ def test_members_go_by_attempts_falling_then_time_then_name() -> None:
         cluster.add_pod(pod(name, "g"))
     cluster.clock.time += 1
     cluster.add_pod(pod("aa", "g"))
-    assert cluster.entity("b").members[key("g")] == ("b", "a", "c", "d", "aa")
+    assert cluster.entity("b").members[key("g")] == ("b", "c", "d", "a", "aa")
 
 
 def test_signatures_play_no_part_but_priority_does() -> None:
@@ -792,7 +791,7 @@ def test_of_several_gated_members_the_first_in_tree_order_names_the_gate() -> No
     cluster.add_pod(pod("b", "g"))
     cluster.add_pod(pod("c", "g", gates=1))
     assert cluster.entity("b").gated_by == GANG
-    cluster.add_pod(pod("a", "g", gates=2))
+    cluster.add_pod(pod("a", "g", gates=2, priority=1))
     assert (cluster.entity("a").gated_by, cluster.entity("a").reason) == (GATES, "gates: gate-0 gate-1")
 
 

@@ -182,7 +182,7 @@ def test_events_of_the_gang_plugin_wake_other_trees_only_through_a_member_nobody
     cluster.replace_pod(pod("g0", "g", uid="second"))  # one update: no event UnscheduledPod/Add
     assert cluster.entity("g0").rejected_by == {}
     cluster.queue.move_all(WAITING_ADD, None, cluster.known["default/h1"])
-    assert cluster.entity("g0").rejected_by == {"default/g0": (GANG,)}
+    assert cluster.entity("g0").rejected_by == {"default/g1": (GANG,)}  # it is the oldest member now
 
 
 def test_the_arrival_of_a_member_is_an_event_for_the_pods_in_flight_that_of_a_plain_pod_is_none() -> None:

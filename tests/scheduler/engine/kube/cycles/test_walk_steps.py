@@ -246,7 +246,7 @@ class RefusingReserve(ReserveByPod):
 def test_a_pod_that_reserve_refuses_gives_back_its_room_and_its_nomination(of: str) -> None:
     nominated = evolve(pod("p", of), status=PodStatus(nominated_node_name="n"))
     plugins = [("reserve", RefusingReserve, {"answers": {"p": unschedulable("no")}})]
-    cluster = Cluster(node("n", cpu=1), [leaf("g", 1), pod("q", "g")] if of else [], nominated, plugins=plugins)
+    cluster = Cluster(node("n", cpu=1), nominated, [leaf("g", 1), pod("q", "g")] if of else [], plugins=plugins)
     assert binds(cluster.cycle()) == ({"q": "n"} if of else {})
     assert (cluster.nominated(), cluster.used_cpu()) == ({}, {"n": 1000 if of else 0})
 
