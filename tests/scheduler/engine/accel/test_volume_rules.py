@@ -1,4 +1,4 @@
-"""A volume that rules out no node keeps the fast paths, and loses them with each change after which it might."""
+"""A bound volume keeps the fast paths, and each change of the volume or its claim reaches them."""
 
 from unittest.mock import patch
 
@@ -10,6 +10,7 @@ from gangsched_framework.api import unresolvable
 from gangsched_framework.claims.volumes import CSINode, PersistentVolume, PersistentVolumeClaim, StorageClass
 from gangsched_framework.durations import SECOND
 from gangsched_framework.pod_spec import NodeSelectorTerm, Requirement, VolumeClaimTemplate, VolumeRequest
+from gangsched_framework.runtime.volume_rules import IDLE
 from gangsched_plugins.volumes.binding import VolumeBinding
 from gangsched_plugins.volumes.zone import VolumeZone
 from tests.claim_manifests import ZONE
@@ -58,6 +59,22 @@ def test_no_volume_plugin_is_asked_about_a_node(topology):
     with patch.object(VolumeBinding, "_check", side_effect=AssertionError) as check:
         engine.run()
     assert (len(engine.bindings), check.call_count) == (4, 0)
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize(
+    "plugin, fields",
+    [
+        (VolumeBinding, {"node_affinity": (NodeSelectorTerm((Requirement(ZONE, "In", ("b",)),)),)}),
+        (VolumeZone, {"labels": {ZONE: "b"}}),
+    ],
+)
+def test_a_zonal_volume_chooses_its_zone_without_a_call_for_any_node(plugin, fields):
+    engine = engine_with(evolve(VOLUME, **fields), CLAIM, nodes=8)
+    engine.apply(make_node("z").label(ZONE, "b").capacity(gpu=8, pods=110).obj(), gang("a", gpus=4))
+    with patch.object(plugin, "_check", side_effect=AssertionError):
+        engine.run()
+    assert list(engine.bindings.values()) == ["z", "z"]
 
 
 def test_a_tree_in_a_rack_is_not_tried_in_every_rack():
@@ -224,8 +241,8 @@ def test_a_subclass_of_a_volume_plugin_is_still_asked():
 
 
 def is_idle(engine, pod):
-    capabilities = engine.core.frameworks[pod.scheduler_name].capabilities
-    return capabilities.for_pod(pod) is not capabilities.for_spec[pod.spec]
+    rules = engine.core.frameworks[pod.scheduler_name].capabilities.for_spec.volume_rules(pod)
+    return set(rules.values()) == {IDLE}
 
 
 def test_a_disk_or_a_claim_template_gives_the_volume_plugins_work():
