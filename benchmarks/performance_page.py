@@ -26,7 +26,7 @@ from typing import Any
 
 import numpy as np
 
-from benchmarks import ablation, job_tables
+from benchmarks import ablation, job_tables, test_busy_run
 from benchmarks.engine import device_claims, forking
 from benchmarks.inputs import dump_loading, loading, why_cost
 from benchmarks.replays import replay_scale
@@ -140,6 +140,10 @@ def replays(folder: Path) -> Rows:
             figures = command(folder, "replay", f"{name}.csv", *arguments)
             yield *(("", "") if at else (about, f"{nodes:,}")), f"`{policy}`", *figures
     yield from _replays_with_options(folder)
+    lines = map(json.dumps, test_busy_run.busy_trace(jobs=2000, nodes=48))
+    (folder / "busy.jsonl").write_text("\n".join(lines), encoding="utf-8")
+    about = "a busy run of 2,000 pods and gangs, with preemption and zonal volumes"
+    yield about, "48", "`kube`", *command(folder, "replay", "busy.jsonl", "-o", "json")
 
 
 def _replays_with_options(folder: Path) -> Rows:

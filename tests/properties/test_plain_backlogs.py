@@ -224,7 +224,7 @@ def test_the_stories_pass_over_pods_with_a_shared_claim(monkeypatch):
     fail_alike = FastSearch.fail_alike
 
     def note_batch(batch, *arguments):
-        if len(batch.pods) > 1:
+        if len(batch) > 1:
             in_batches.update(batch.first.pod.spec.claims)
         fail(batch, *arguments)
 

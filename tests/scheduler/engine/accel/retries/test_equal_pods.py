@@ -7,6 +7,7 @@ import pytest
 
 from gangsched import Engine, replay_trace
 from gangsched.engine.accel.retries.pod_batch import PodBatch
+from gangsched.engine.accel.retries.rooms import Rooms
 from gangsched.replay.playing.decision_log import OutcomeLog
 from tests.budget import seeds
 from tests.claim_manifests import RESOURCE, claim, gpus, manifest, mounts, shared_volume
@@ -26,6 +27,7 @@ SETUPS = [
     {"plugins": [NoXOnFirstNode]},
     ORDERS["proportion"],
 ]
+HOST_PORT = [{"containerPort": 80, "hostPort": 80}]
 GAPS = (0, 0, 0.5, 1, 3, 11, 40, 400)
 
 
@@ -62,7 +64,7 @@ class Pods:
         made = pod("", cpu, duration=self.rng.choice(("2s", "20s", "77s", "700s")), **spec)
         (container,) = made["spec"]["containers"]
         container["resources"]["requests"]["memory"] = f"{memory}Gi"
-        container["ports"] = [{"containerPort": 80, "hostPort": 80}] if has_port else []
+        container["ports"] = HOST_PORT if has_port else []
         return self._named(made)
 
     def _named(self, made):
@@ -205,16 +207,18 @@ def test_an_embedder_sees_the_same_also_in_forks_and_checkpoints(tmp_path, choic
     assert fast == plain
 
 
-def backlog(pods):
+def backlog(pods, ports=()):
     """An engine with one full node, behind which equal pods have waited for an hour."""
-    engine = Engine(idle=True)
-    engine.apply(node("n0", "1"), *(pod(f"p{at:03}") for at in range(pods)))
+    engine, waiting = Engine(idle=True), [pod(f"p{at:03}") for at in range(pods)]
+    for each in waiting:
+        each["spec"]["containers"][0]["ports"] = list(ports)
+    engine.apply(node("n0", "1"), waiting)
     engine.run_until(3600 * SECOND)
     return engine
 
 
-def test_a_free_slot_costs_two_cycles_however_many_equal_pods_wait():
-    engine, reports = backlog(50), []
+def test_a_free_host_port_costs_two_cycles_however_many_equal_pods_wait():
+    engine, reports = backlog(50, HOST_PORT), []
     engine.on_report.append(reports.append)
     before = engine.core.idle_retries
 
@@ -312,7 +316,8 @@ def nominee(name, cpu="1", **spec):
     return made | {"status": {"nominatedNodeName": "n0"}}
 
 
-def test_equal_pods_also_fail_as_one_beside_a_nominated_pod():
+def test_equal_pods_also_fail_as_one_beside_a_nominated_pod(monkeypatch):
+    monkeypatch.setattr(Rooms, "of", lambda *_: None)  # a lack of room would need no attempt at all
     engine, reports = backlog(50), []
     engine.run_until(engine.now + 20 * SECOND, lambda: engine.apply(nominee("first")))
     engine.on_report.append(reports.append)
