@@ -281,4 +281,5 @@ def test_the_wait_of_a_pod_whose_victim_is_gone_is_not_known(tmp_path):
     preempted = job("a", 0)
     preempted["status"]["failed"] = 1
     replay = replayed(tmp_path, [preempted, pod("a-1", 500, 500, 509), job("b", 0), pod("b-1", 0, 0, 9)])
-    assert replay.summary["recorded"]["match"] == "The replay's mean wait is 0s, as recorded."
+    match = replay.summary["recorded"]["match"]
+    assert match == "For the jobs with a recorded wait, the replay's mean wait is 0s, as recorded."
