@@ -56,13 +56,13 @@ def test_what_a_node_table_lacks_or_has_in_vain_is_named(saved, capsys):
     told = capsys.readouterr().out
     assert "warning: the sinfo output is incomplete: without a CPUS column" in told
     assert "not read: WEIGHT" in told
-    assert "cpu (a node gets 96), memory (a node gets 768Gi)" in told
+    assert "the table gives no cpu for 1 node, so cpu limits no job there" in told
 
 
 @pytest.mark.parametrize("header", ["NODELIST|CPUS|GRES|STATE", "name|cpu|gres|state"])
 def test_drained_nodes_are_counted(saved, header):
-    nodes = saved(f"{header}\na|4|gpu:1|idle+drain\nb|4|gpu:1|down*\nc|4|gpu:1|idle+powered_down\n")
-    assert "2 nodes are down or drained now. The replay uses them anyway" in warnings([job()], nodes)
+    nodes = saved(f"{header}\na|4|gpu:1|idle+drain\nb|4|gpu:1|down*\nc|4|gpu:1|idle+powered_down\nd|4||unavail\n")
+    assert "3 nodes are down or drained now. The replay uses them anyway" in warnings([job()], nodes)
 
 
 @pytest.mark.parametrize("model, node", [("a100", "whole"), ("1g.5gb", "sliced")])

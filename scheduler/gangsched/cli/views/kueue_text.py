@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Any
 
 from gangsched.documents.kueue_configuration import KueueConfig
@@ -12,8 +12,8 @@ from gangsched_framework.durations import go_duration
 lazy from gangsched.host.kueue.quota import Queue
 
 
-def quotas_document(queues: Iterable[Queue]) -> list[dict[str, Any]]:
-    """CPU is in millicores, and memory in bytes."""
+def quotas_document(queues: Iterable[Queue], unstated: Container[str]) -> list[dict[str, Any]]:
+    """CPU is in millicores, and memory in bytes. The ``unstated`` resources have no quota to show."""
     return [
         {
             "name": queue.name,
@@ -29,16 +29,17 @@ def quotas_document(queues: Iterable[Queue]) -> list[dict[str, Any]]:
                     "borrowed": max(0, queue.used[flavor, resource] - quota.nominal),
                 }
                 for (flavor, resource), quota in queue.quotas.items()
+                if resource not in unstated
             ],
         }
         for queue in queues
     ]
 
 
-def quotas_text(queues: Iterable[Queue], width: int | None) -> str:
+def quotas_text(queues: Iterable[Queue], unstated: Container[str], width: int | None) -> str:
     head = "CLUSTERQUEUE", "COHORT", "ADMITTED", "PENDING", "FLAVOR", "RESOURCE", "NOMINAL", "USED", "BORROWED"
     rows: list[tuple[str, ...]] = [head]
-    for queue in quotas_document(queues):
+    for queue in quotas_document(queues, unstated):
         first = queue["name"], queue["cohort"] or "-", str(queue["admitted"]), str(queue["pending"])
         if not queue["quotas"]:
             rows.append((*first, *"-----"))

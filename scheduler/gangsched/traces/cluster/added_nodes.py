@@ -9,8 +9,7 @@ from attrs import evolve
 
 from gangsched.documents.errors import describe, found, printable
 from gangsched.manifests.objects.pools import HOSTNAME, MOST_NODES
-from gangsched.traces.cluster.node_list import AMPLE
-from gangsched.traces.cluster.nodes import nodes_of
+from gangsched.traces.cluster.nodes import AMPLE, nodes_of
 from gangsched.traces.cluster.shape_labels import with_own_domains
 from gangsched_framework.errors import InputError
 from gangsched_framework.gpus import GPU

@@ -19,6 +19,7 @@ from gangsched_framework.gpus import GPU_MODEL
 from gangsched_framework.objects import Node
 from gangsched_framework.resources import CPU
 from gangsched_framework.text import listed
+from gangsched_framework.unstated import unstated_resources
 
 _NOTABLE_SHARE = 0.1
 """Nodes are named only if at least this part of all time queued is for space on them."""
@@ -30,6 +31,7 @@ def most_wanted_nodes(history: History, space: FreeSpace, clocks: Clocks) -> Wan
     lacks_space = np.isin(clocks.cause, (Cause.CAPACITY, Cause.FRAGMENTATION))
     of_shapes = np.bincount(clocks.shape, job_seconds * lacks_space, len(clocks.shapes))
     shapes_of = _shapes_by_pool(space, clocks)
+    knows_cpus = CPU not in unstated_resources(node.allocatable for node in history.nodes)
     for pool, resource in sorted(shapes_of, key=lambda key: -of_shapes[shapes_of[key]].sum()):
         periods = lacks_space & np.isin(clocks.shape, shapes_of[pool, resource])
         if not (queued := job_seconds[periods].sum()) or queued < _NOTABLE_SHARE * job_seconds.sum():
@@ -39,7 +41,7 @@ def most_wanted_nodes(history: History, space: FreeSpace, clocks: Clocks) -> Wan
         others = space.pool(np.array([*(node.name not in inside for node in history.nodes), False]))
         clock = space.integral(space.total(others, resource) / 1000)
         free = ((clock[clocks.end[periods]] - clock[clocks.first[periods]]) * clocks.jobs[periods]).sum() / queued
-        if inside and free >= 1:
+        if inside and free >= 1 and (knows_cpus or resource == MILLI_GPUS):
             name = _name(list(inside.values()), [node for node in history.nodes if node.name not in inside])
             unit = "gpu" if resource == MILLI_GPUS else CPU
             return WantedNodes(name, len(inside), round(float(queued), 3), unit, round(float(free), 3))
