@@ -1,7 +1,8 @@
-"""Chooses the clock that measures CPU time in a benchmark."""
+"""Chooses the clocks that measure CPU time in a benchmark: one for whole rounds, and one for a plugin's calls."""
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Callable
 
@@ -24,12 +25,15 @@ def _next_step(clock: Callable[[], float]) -> float:
     return now - start
 
 
-USES_WALL_TIME = is_coarse(time.process_time)
-CLOCK_NAME = "perf_counter" if USES_WALL_TIME else "process_time"
-cpu_time: Callable[[], float] = getattr(time, CLOCK_NAME)
+# The probe must not decide for rounds. Under `ulimit -t`, Linux advances the clock only about every 4 ms, which is too
+# coarse for a call. But a round's wall time on such a shared machine can be several times its CPU time.
+ROUND_CLOCK = "perf_counter" if sys.platform == "win32" else "process_time"
+CALL_CLOCK = "perf_counter" if is_coarse(time.process_time) else "process_time"
+round_time: Callable[[], float] = getattr(time, ROUND_CLOCK)
+call_time: Callable[[], float] = getattr(time, CALL_CLOCK)
 
 
-def with_clock_note(table: str) -> str:
+def with_clock_note(table: str, clock: str) -> str:
     """Return a table of CPU times, with a line below it if they are really wall times."""
     note = "This system's CPU clock is too coarse, so the CPU times are wall times from perf_counter."
-    return f"{table}\n{note}" if USES_WALL_TIME else table
+    return f"{table}\n{note}" if clock == "perf_counter" else table

@@ -1,4 +1,4 @@
-"""Times each cycle of an engine, without changing which cycles it runs."""
+"""Times each cycle of an engine, which then runs every retry, as it does for any callback in ``on_report``."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class _CycleClock(ReadOnlyHook):
     """Starts when the core begins a step, and stops at the report.
 
     The engine has no hook before a cycle, because every engine would pay for it. So the clock wraps ``step`` on this
-    one core. A wrapper of ``Engine.step``, or a plain callback, would make the engine run retries that it may skip.
+    one core. The hook is read-only, so the engine keeps the fast paths that a user's callback would end.
     """
 
     def __init__(self, engine: Engine, on_cycle: OnCycle) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from gangsched.bench.clock import with_clock_note
+from gangsched.bench.clock import CALL_CLOCK, with_clock_note
 from gangsched_framework.text import columns
 
 Row = Mapping[str, Any]
@@ -22,7 +22,7 @@ def plugin_table(rows: Sequence[Row], saved: Sequence[Row] | None = None) -> str
         return "No plugin was called while the clock ran."
     header = ("PLUGIN", "EXTENSION POINT", "CALLS", "CPU MS")
     if saved is None:
-        return with_clock_note(columns([header, *map(_cells, rows)], right=(2, 3)))
+        return with_clock_note(columns([header, *map(_cells, rows)], right=(2, 3)), CALL_CLOCK)
     before = {_place(row): row["cpu_seconds"] for row in saved}
 
     def growth(row: Row) -> float:
@@ -32,7 +32,7 @@ def plugin_table(rows: Sequence[Row], saved: Sequence[Row] | None = None) -> str
     for row in sorted(rows, key=growth, reverse=True):
         saved_time = f"{before[_place(row)] * 1000:,.2f}" if _place(row) in before else "-"
         lines.append((*_cells(row), saved_time, f"{growth(row) * 1000:+,.2f}"))
-    return with_clock_note(columns(lines, right=range(2, 6)))
+    return with_clock_note(columns(lines, right=range(2, 6)), CALL_CLOCK)
 
 
 def _place(row: Row) -> tuple[str, str]:

@@ -8,7 +8,8 @@ from itertools import chain, count
 
 import pytest
 
-from gangsched.bench import clock
+from gangsched.bench import clock, outcome, plugin_table
+from gangsched.cli import bench
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
 CASE = ("bench", "GangScheduling/4Nodes_1x2", "--rounds", "1")
@@ -16,12 +17,28 @@ CASE = ("bench", "GangScheduling/4Nodes_1x2", "--rounds", "1")
 pytestmark = pytest.mark.usefixtures("no_full_collections")
 
 
-@pytest.mark.parametrize("step, name", [(1e-6, "process_time"), (1 / 64, "perf_counter")])
-def test_wall_time_replaces_a_coarse_cpu_clock(monkeypatch, step, name):
+@pytest.mark.parametrize(
+    "platform, step, of_rounds, of_calls",
+    [
+        ("linux", 1e-6, "process_time", "process_time"),
+        ("linux", 0.004, "process_time", "perf_counter"),  # under ulimit -t
+        ("win32", 1 / 64, "perf_counter", "perf_counter"),
+    ],
+)
+def test_a_coarse_cpu_clock_still_times_rounds_except_on_windows(monkeypatch, platform, step, of_rounds, of_calls):
     readings = count()
-    monkeypatch.setattr(time, "process_time", lambda: next(readings) // 5 * step)
-    chosen = runpy.run_path(clock.__file__)
-    assert (chosen["CLOCK_NAME"], chosen["cpu_time"]) == (name, getattr(time, name))
+    with monkeypatch.context() as patch:
+        patch.setattr(time, "process_time", lambda: next(readings) // 5 * step)
+        patch.setattr(sys, "platform", platform)
+        chosen = runpy.run_path(clock.__file__)
+        assert (chosen["ROUND_CLOCK"], chosen["round_time"]) == (of_rounds, getattr(time, of_rounds))
+        assert (chosen["CALL_CLOCK"], chosen["call_time"]) == (of_calls, getattr(time, of_calls))
+
+
+def test_a_round_reads_the_clock_of_rounds_and_has_no_speed_up_if_that_stands_still(monkeypatch):
+    monkeypatch.setattr(outcome, "round_time", lambda: 7.0)
+    (figures,) = gangsched_json(*CASE)
+    assert (figures["cpu_us_per_pod"], figures["oracle_ratio"]) == (0, None)
 
 
 def test_one_pause_makes_no_clock_coarse():
@@ -29,14 +46,19 @@ def test_one_pause_makes_no_clock_coarse():
 
 
 def test_no_figure_reads_the_cpu_clock_directly(monkeypatch):
+    monkeypatch.setattr(outcome, "round_time", time.perf_counter)
     monkeypatch.setattr(time, "process_time", lambda: 0.0)
     (figures,) = gangsched_json(*CASE)
     assert figures["cpu_us_per_pod"] > 0
 
 
-@pytest.mark.parametrize("uses_wall_time, notes", [(False, 0), (True, 2)])
-def test_each_table_says_if_it_shows_wall_time(monkeypatch, uses_wall_time, notes):
-    monkeypatch.setattr(clock, "USES_WALL_TIME", uses_wall_time)
+@pytest.mark.parametrize(
+    "of_rounds, of_calls, notes",
+    [("process_time", "process_time", 0), ("process_time", "perf_counter", 1), ("perf_counter", "perf_counter", 2)],
+)
+def test_each_table_says_if_it_shows_wall_time(monkeypatch, of_rounds, of_calls, notes):
+    monkeypatch.setattr(bench, "ROUND_CLOCK", of_rounds)
+    monkeypatch.setattr(plugin_table, "CALL_CLOCK", of_calls)
     assert gangsched(*CASE, "--by-plugin").stdout.count("wall times from perf_counter") == notes
 
 

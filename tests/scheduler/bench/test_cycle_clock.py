@@ -1,4 +1,4 @@
-"""The fixture times what the user's call does, and a cycle's time has nothing else in it."""
+"""The fixture times every cycle of the user's call, and a cycle's time has nothing else in it."""
 
 import subprocess
 import sys
@@ -8,7 +8,6 @@ import pytest
 
 from gangsched import Engine, GangschedError, make_node, make_pod, make_pod_group, make_pods
 from gangsched.bench import cycle_clock
-from gangsched.engine.scheduler import Scheduler
 from gangsched_framework.durations import SECOND
 
 
@@ -18,9 +17,9 @@ def one_node(**options):
     return engine
 
 
-def with_backlog():
+def with_backlog(**options):
     """Five gangs wait, because each is larger than the node."""
-    engine = one_node()
+    engine = one_node(**options)
     for name in "abcde":
         engine.apply(make_pod_group(name).min_count(2).obj(), make_pods(2, name).requests(gpu=8).in_group(name).obj())
     engine.run()
@@ -37,20 +36,6 @@ def start_pod(engine, name):
 
 
 @pytest.fixture
-def reports(monkeypatch):
-    """The report of each cycle that any engine runs. A callback would keep the engine from skipping retries."""
-    found, plain_step = [], Scheduler.step
-
-    def step(core, root=None):
-        if (report := plain_step(core, root)) is not None:
-            found.append(report)
-        return report
-
-    monkeypatch.setattr(Scheduler, "step", step)
-    return found
-
-
-@pytest.fixture
 def clock(monkeypatch):
     """The wall clock of the cycles. It moves only if a test adds to ``now``."""
     fake = SimpleNamespace(now=0.0)
@@ -58,13 +43,20 @@ def clock(monkeypatch):
     return fake
 
 
-def test_a_round_behind_a_backlog_has_as_many_cycles_as_the_call_on_a_fork(gangsched_benchmark, reports):
-    start = with_backlog()
-    reports.clear()
-    an_hour(start.fork())
-    on_a_fork = len(reports)
-    result = gangsched_benchmark(an_hour, start=start, rounds=1)
-    assert 0 < len(result.cycle_seconds) == on_a_fork < 50
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize("idle", [False, True])
+@pytest.mark.parametrize("step", [10, 60, 600])
+def test_a_round_has_the_cycles_of_a_watched_engine_whatever_its_steps(gangsched_benchmark, step, idle):
+    def ten_minutes(engine):
+        for _ in range(600 // step):
+            engine.run_until(engine.now + step * SECOND)
+
+    start = with_backlog(idle=idle)
+    watched, heard = start.fork(), []
+    watched.on_report.append(heard.append)
+    ten_minutes(watched)
+    result = gangsched_benchmark(ten_minutes, start=start, rounds=1)
+    assert len(result.cycle_seconds) == len(heard) > 0
 
 
 def test_a_callback_of_the_users_function_still_hears_of_every_retry(gangsched_benchmark):

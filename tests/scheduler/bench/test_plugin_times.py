@@ -27,7 +27,7 @@ CASE = "GangScheduling/4Nodes_2x2"
 def clock(monkeypatch):
     """A CPU clock that moves only when a plugin moves it."""
     clock = SimpleNamespace(now=0.0)
-    monkeypatch.setattr(plugin_times, "cpu_time", lambda: clock.now)
+    monkeypatch.setattr(plugin_times, "call_time", lambda: clock.now)
     return clock
 
 

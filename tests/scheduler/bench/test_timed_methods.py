@@ -77,7 +77,7 @@ def test_the_timer_knows_each_method_of_the_contract():
 def test_proportion_is_charged_with_its_water_filling(monkeypatch):
     settle, seconds, timer = ProportionBook.settle, [], PluginTimer()
     monkeypatch.setattr(ProportionBook, "settle", lambda book: seconds.append(1) or settle(book))
-    monkeypatch.setattr(plugin_times, "cpu_time", lambda: len(seconds))
+    monkeypatch.setattr(plugin_times, "call_time", lambda: len(seconds))
     engine = timer.fork(busy(1, policy="proportion"))
     seconds.clear()
     timer.is_on = True
