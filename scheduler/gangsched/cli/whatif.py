@@ -52,8 +52,8 @@ def _checks(context: click.Context, option: click.Parameter, texts: tuple[str, .
     callback=_checks,
     metavar=",".join(CHECKS),
     help="Exit with 1 if the change evicts a job, ends one permanently, or leaves one unable ever to start. "
-    "stranded also fails for a stuck rollout, or a drain that a budget blocks. Each check also fails if the "
-    "change makes a queue invalid.",
+    "stranded also fails for a rollout that is stuck or refused, or a drain that a budget blocks. Each check also "
+    "fails if the change makes a queue invalid.",
 )
 @click.option(
     "-n",

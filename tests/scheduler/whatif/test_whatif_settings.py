@@ -131,6 +131,53 @@ def test_the_record_is_that_of_the_tool_that_wrote_last(second_of_client, is_ser
     assert (record.is_server_side, ("replicas",) in record.paths) == (is_server_side, not is_server_side)
 
 
+def applied_by(*appliers, **spec):
+    stored = with_spec(web(), **spec)
+    stored["metadata"]["managedFields"] = list(appliers)
+    return stored
+
+
+def without_time(entry):
+    return {name: value for name, value in entry.items() if name != "time"}
+
+
+WITH_COUNT, WITHOUT_COUNT = ["selector", "template", "replicas"], ["selector", "template"]
+
+
+@pytest.mark.parametrize(
+    ("appliers", "replicas"),
+    [
+        ([manager("Apply", 1, of_spec=WITH_COUNT), manager("Apply", 2, of_spec=WITH_COUNT)], 3),
+        ([manager("Apply", 2, of_spec=WITHOUT_COUNT), manager("Apply", 1, of_spec=WITH_COUNT)], 3),
+        ([manager("Apply", 1, of_spec=WITHOUT_COUNT), manager("Apply", 2, of_spec=WITH_COUNT)], 1),
+        ([without_time(manager("Apply", 0, of_spec=WITHOUT_COUNT)), manager("Apply", 2, of_spec=WITH_COUNT)], 3),
+    ],
+)
+def test_only_the_latest_applier_loses_what_the_manifest_omits(appliers, replicas):
+    stored = applied_by(*appliers)
+    for form in (stored, redacted(deepcopy(stored))):
+        assert replicas_after(checked(form, with_spec(web(), replicas=None))) == replicas
+
+
+def test_an_applier_without_a_time_has_written_after_kubectl():
+    stored = after_kubectl(web(), web())
+    stored["metadata"]["managedFields"] = [
+        without_time(manager("Apply", 0, of_spec=WITHOUT_COUNT)),
+        manager("Update", 3, of_spec=WITH_COUNT, of_metadata={"f:annotations": {f"f:{LAST_APPLIED}": {}}}),
+    ]
+    assert replicas_after(checked(stored, with_spec(web(), replicas=None))) == 3
+
+
+def test_a_server_side_null_deletes_only_what_is_replaced_whole():
+    stored = applied_by(manager("Apply", 1, of_spec=["selector"]), strategy=NO_SURGE, paused=True)
+    stored["spec"]["template"]["spec"]["tolerations"] = [{"operator": "Exists"}]
+    written = web(tolerations=None)
+    written["spec"] |= dict.fromkeys(("replicas", "paused", "strategy"))
+    spec = merged(written, stored, fields_of_others(stored))["spec"]
+    assert (spec["replicas"], spec["paused"], spec["template"]["spec"]["tolerations"]) == (None, None, None)
+    assert spec["strategy"] == NO_SURGE
+
+
 @pytest.mark.parametrize("service", [deployment, stateful_set, leader_worker_set])
 def test_each_kind_keeps_a_patched_strategy_until_another_type_is_stated(service):
     stored = after_kubectl(service("v1", unavailable=2), service("v1"))

@@ -41,6 +41,7 @@ class ReplicaSet(Replicated):
     has_selector = True
     has_random_pod_names = True
     is_revision = True
+    immutable_fields: tuple[str, ...] = ("selector",)
 
     def read(self, context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
         return read_selector_owner(context, manifest, meta)
@@ -62,6 +63,7 @@ class ReplicationController(ReplicaSet):
     api, kind = "v1", "ReplicationController"
     short_names = ("rc",)
     is_revision = False
+    immutable_fields = ()
     reads_min_member = False
 
     def read(self, context: Context, manifest: Raw, meta: Metadata) -> SelectorOwner:
