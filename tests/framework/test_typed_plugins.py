@@ -87,8 +87,8 @@ def mistakes() -> list[object]:
             return None
 
     class WrongResult(QueueSortPlugin):
-        def sort_key(self, job: Sortable) -> str:  # type: ignore[override]
-            return job.key
+        def sort_key(self, job: Sortable) -> None:  # type: ignore[override]
+            return None
 
     class WithoutMethod(WithoutName, QueueSortPlugin):
         pass
