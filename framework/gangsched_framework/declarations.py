@@ -45,8 +45,11 @@ class DeclaresInertPoints(Plugin, Protocol):
 class StableKey(Plugin, Protocol):
     """A QueueSort plugin whose ``sort_key`` or ``job_key`` changes neither with time nor with a failed attempt.
 
-    It reads neither ``timestamp`` nor the clock, so a replay can predict the position of a retry in the queue. A fair
-    sort's key may still change with the cluster, as a job's share does when a node is added.
+    It reads neither ``timestamp`` nor the clock, so a replay can predict the position of a retry in the queue. The
+    queue asks for such a key only when its job enters or changes. A fair sort's key may still change with the cluster,
+    as a job's share does when a node is added.
+
+    A subclass of a built-in sort does not inherit the declaration if it overrides the key.
     """
 
     @property

@@ -10,6 +10,8 @@ def test_editing_every_member_computes_one_sort_key(forks):
     asked = []
 
     class SmallestFirst:
+        stable_key = True
+
         def sort_key(self, job):
             asked.append(job.key)
             return (job.requests.milli_cpu,)

@@ -491,7 +491,6 @@ def held(handle):
         (plugin(object, filter=nothing, events_to_registers=nothing)(), 'did you mean "events_to_register"'),
         (plugin(permit=nothing, fitler=nothing), 'did you mean "filter"'),
         (plugin(placement_feasible=nothing, keeps_to_placements=True), "keeps_to_placements is never read"),
-        (plugin(sort_key=lambda self, job: held(self.handle)), "define tenant_key or job_key"),
         (plugin(sort_key=nothing, job_key=lambda *_: ()), "sort_key is never called"),
         (plugin(stateless=True, score=lambda self, *_: self.handle.clock.time), "remove stateless"),
     ],
@@ -506,6 +505,7 @@ def test_a_member_that_does_less_than_its_author_expects(mine, text):
         plugin(filter=lambda self, *_: self.scores(), scores=nothing),
         plugin(filter=nothing, filters=nothing),
         plugin(sort_key=lambda self, job: self.handle.accounts.tenants["default"].queue.weight),
+        plugin(sort_key=lambda self, job: held(self.handle)),
         plugin(score=lambda self, *_: self.handle.clock.time),
     ],
 )
