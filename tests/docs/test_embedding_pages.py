@@ -19,7 +19,7 @@ from tests.docs import pages
 from tests.docs.pages import ROOT, assert_shown, follow
 from tests.scheduler.cli.command import gangsched
 
-SAVED_MODULES = ("pack", "teams", "longest")
+SAVED_MODULES = ("pack", "teams", "shares", "longest")
 
 
 def blocks(page, language):
@@ -205,13 +205,13 @@ def test_the_guides_victims_return_only_with_their_owner():
     assert outcomes(program.replace('.owner("ReplicaSet", name)', "")) == {"failed"}
 
 
-def test_the_guides_agent_moves_a_job_only_if_it_applies_it_again():
+def test_the_guides_agent_moves_a_job_by_its_score_alone():
     names = {"__name__": "guide"}
     exec(blocks("guides/embedding.md#simulate-arrivals", "python")[0].partition("\nresult = ")[0], names)
     program = blocks("guides/embedding.md#order-the-queue", "python")[-1]
     exec(program, names)
     with pytest.raises(AssertionError):
-        exec(program.replace('picking.apply(gangs["c"][0])', ""), names)
+        exec(program.replace('scores["c"] = 1', ""), names)
 
 
 # --- benchmarking -----------------------------------------------------------------------------------------------------
