@@ -51,7 +51,7 @@ def read(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize(
     "page",
     [
-        "guides/plugins.md#gangs-by-permit-against-the-podgroup-cycle",
+        "guides/studies.md#gangs-by-permit-against-the-podgroup-cycle",
         *(f"reference/{name}.md" for name in ("engine", "kinds", "controllers", "session-plugins")),
     ],
 )

@@ -16,7 +16,7 @@ from tests.docs.pages import ROOT, assert_shown, blocks, follow
 GENERATOR = "docs/guides/replay.md#generate-a-trace-and-save-it"
 EVENTS = "docs/guides/replay.md#replay-an-event-trace"
 OPERATOR = "docs/guides/engine-recipes.md#test-an-operator"
-TUNING = "docs/guides/plugins.md#tune-a-policys-threshold"
+TUNING = "docs/guides/studies.md#tune-a-policys-threshold"
 
 
 @pytest.fixture(autouse=True)
