@@ -324,7 +324,7 @@ class Naive:
                 if member.pod.key == new.key:
                     member.pod = new
                     if entity.place == "parked":
-                        self.wake(entity, member, names, old, new)
+                        self.wake(entity, names, old, new)
                     return
         self.enqueue(new)
 
@@ -334,12 +334,9 @@ class Naive:
             names.append("TargetPod/UpdatePodSchedulingGatesEliminated")
         return names or ["TargetPod/Update"]
 
-    def wake(self, entity: Entity, member: Waiting, names: list[str], old: Pod, new: Pod) -> None:
+    def wake(self, entity: Entity, names: list[str], old: Pod, new: Pod) -> None:
         for name in names:
-            heard = self.heard(entity)
-            worth = self.worth(member, name, old, new) if member in heard else SKIP
-            if any(not each.rejected and not each.pending for each in heard):
-                worth = max(worth, AFTER_BACKOFF)
+            worth = max(self.worth(member, name, old, new) for member in self.heard(entity))
             if worth != SKIP and self.put(entity, worth) != "parked":
                 return
 

@@ -727,14 +727,15 @@ def test_a_newcomer_of_a_tree_gated_by_a_pods_own_gate_stays_without_rejector() 
     assert "default/new" not in cluster.entity("new").rejected_by
 
 
-def test_only_an_update_of_the_member_that_holds_the_tree_runs_pre_enqueue() -> None:
+def test_an_update_of_any_member_runs_the_hints_of_the_one_that_holds_the_tree() -> None:
     cluster = Cluster()
     cluster.add_group(group("g", 1))
     cluster.add_pod(pod("a", "g", gates=1))
     cluster.add_pod(pod("b", "g", gates=1))
     cluster.framework.asked.clear()
     cluster.update_pod(pod("b", "g"))
-    assert not cluster.framework.asked
+    assert cluster.framework.asked
+    assert cluster.where == {"a": "gated", "b": "gated"}
     cluster.update_pod(pod("a", "g"))
     assert cluster.where == {"a": "active", "b": "active"}
 

@@ -13,7 +13,7 @@ from gangsched_framework.objects import Node
 from gangsched_queue.entities import QueuedPodGroupInfo
 from gangsched_queue.stores.in_flight import MissedEvent
 from gangsched_queue.wakeup.registrations import Registrations
-from gangsched_queue.wakeup.requeue import Occurrence, Strategy, strategy_of, strategy_of_missed, strategy_of_update
+from gangsched_queue.wakeup.requeue import Occurrence, Strategy, strategy_of, strategy_of_missed
 from tests.queue.cluster import Cluster, group, key, pod
 from tests.queue.fakes import (
     ASSIGNED_DELETE,
@@ -132,17 +132,6 @@ def test_of_a_plugin_that_answers_alike_for_a_tree_one_member_is_asked() -> None
     cluster.framework.asked.clear()
     cluster.update_group(group("g", 10))  # every hint would say Skip
     assert cluster.framework.asked == {f"{GANG} hint": 1}
-
-
-@pytest.mark.parametrize(
-    ("other", "worth"),
-    [(member("q", FIT, fits="n", of="g"), SKIP), (member("q", of="g"), AFTER_BACKOFF)],
-    ids=["a rejected one is not asked", "one that nobody rejected is enough"],
-)
-def test_another_member_of_the_tree_of_an_updated_pod(other: QueuedPodInfo, worth: Strategy) -> None:
-    updated = member("p", LOUD, of="g")
-    happened = Occurrence(NODE_ADD, None, Node("n"))
-    assert strategy_of_update(tree(updated, other), updated, happened, REGISTRATIONS) is worth
 
 
 MISSED = [
