@@ -21,7 +21,11 @@ def lives(*requests, every=60):
 
 
 @pytest.mark.parametrize("as_manifests", [False, True])
-@pytest.mark.parametrize("submission", [tree(), gang("g", pods=2, pod_duration="10m")], ids=["tree", "gang"])
+@pytest.mark.parametrize(
+    "submission",
+    [tree(), gang("g", pods=2, pod_duration="10m"), gang("g", pods=1, pod_duration="10m")],
+    ids=["tree", "gang", "gang of one"],
+)
 def test_each_submission_is_a_job(submission, as_manifests):
     request = [to_manifest(obj) for obj in submission] if as_manifests else submission
     assert lives(request, request) == [(0, 10), (60, 70)]
@@ -51,6 +55,11 @@ def test_the_ended_children_do_not_count_for_the_new_job():
 )
 def test_a_later_stage_joins_the_old_job(first, second):
     assert lives(first, second) == [(0, 70)]
+
+
+def test_a_pod_without_its_group_is_a_later_stage_of_a_gang_of_one():
+    group, pod = gang("g", pods=1, pod_duration="10m")
+    assert lives([group, pod], [pod]) == [(0, 70)]
 
 
 def test_a_request_that_has_pods_for_an_old_group_joins_the_old_job():

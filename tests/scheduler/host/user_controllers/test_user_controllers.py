@@ -82,7 +82,7 @@ def test_finish_counts_as_success_and_why_names_the_controller():
     engine.run()
     answer = engine.why("job/b")
     assert (answer.cause, answer.remedies) == ("gated", ())
-    assert "the controller RunAfter holds it: job/default/a has not ended" in answer.summary
+    assert "the controller RunAfter holds it: job/default/a has not succeeded" in answer.summary
     engine.finish("job/a")
     engine.run()
     assert list(engine.bindings) == ["default/b-00000"]
