@@ -5,7 +5,7 @@ import re
 import pytest
 
 from gangsched import PluginError, make_pod, replay_trace
-from gangsched_framework.api import error, skip, unresolvable, unschedulable, wait
+from gangsched_framework.api import Code, Status, error, skip, unresolvable, unschedulable, wait
 from tests.scheduler.engine.kube.test_plugin_mistakes import both_paths, gang, only_warning, plugin, run
 
 POD = make_pod("p").requests(gpu=8).obj()
@@ -51,6 +51,9 @@ def answering(method, answer, **members):
         ("score_placement", unschedulable("no"), IN_A_RACK, "unschedulable(…)"),
         ("normalize_placement_score", unschedulable("no"), IN_A_RACK, "unschedulable(…)"),
         ("pod_group_post_filter", (None, wait()), gang(4), "wait()"),
+        ("pre_filter", (None, Status(Code.PENDING)), POD, "a status of Pending"),
+        ("placement_feasible", Status(Code.PENDING), IN_A_RACK, "a status of Pending"),
+        ("pod_group_post_filter", (None, Status(Code.PENDING)), gang(4), "a status of Pending"),
     ],
 )
 def test_a_status_that_a_method_may_not_return_stops_the_run(method, answer, objects, said):

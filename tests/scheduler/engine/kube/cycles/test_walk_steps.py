@@ -97,7 +97,6 @@ def test_a_trace_says_why_a_tree_is_not_tried() -> None:
         (unschedulable("no"), "Unschedulable", "first placement status: no"),
         (Status(Code.WAIT), "Unschedulable", "0/1 placements are available, first placement status: "),
         (error("down"), "Error", "failed to evaluate placement feasibility: "),
-        (Status(Code.PENDING), "Error", "unexpected status from PlacementFeasible plugin: Pending"),
     ],
 )
 def test_a_group_fails_with_its_feasibility_check(answer: Status, code: str, said: str) -> None:
