@@ -10,6 +10,7 @@ import pytest
 from gangsched import InputError, compare, replay_trace
 from gangsched.experiments.report.page import replay_command
 from tests.scheduler.cli.command import gangsched, gangsched_json
+from tests.scheduler.replay.noted import but_never_started
 from tests.scheduler.replay.test_replay_trace import TEMPLATE, trace_of
 
 TWO = ("--nodes", "1x8gpu", "--policy", "fifo", "--policy", "strict-fifo")
@@ -89,7 +90,7 @@ def test_the_table_counts_the_jobs_behind_its_means():
 
 def test_a_folder_with_other_arrivals_gets_a_warning():
     replay_trace("jobs.csv", "1x8gpu", out="run")
-    assert compare("jobs.csv", "1x8gpu", runs="run").warnings == []
+    assert but_never_started(compare("jobs.csv", "1x8gpu", runs="run").warnings) == []
     assert "not replay the same trace" in compare("jobs.csv", "1x8gpu", runs="run", load=0.5).warnings[0]
 
 

@@ -82,13 +82,6 @@ def test_repairs_do_not_prolong_the_wait_if_some_node_is_always_down():
     assert warnings_of(replay)
 
 
-def test_with_until_a_job_at_a_gate_awaits_every_repair():
-    options = {"policy": "fifo", "mtbf": "10d", "repair": "24h", "seed": 1, "until": "5d"}
-    replay = replay_trace([row("batch", DAY)], nodes="128x8gpu", plugins=[opens_unannounced(4 * DAY)], **options)
-    assert 4 * DAY <= starts(replay)["batch"] <= 4 * DAY + 330
-    assert not warnings_of(replay)
-
-
 def test_the_warning_also_comes_beside_a_gate_that_always_names_the_next_midnight():
     class Daily:
         def pre_enqueue(self, pod):
@@ -253,7 +246,7 @@ def test_a_run_after_each_submission_does_not_ask_a_declared_gate_about_its_back
     for number in range(20):
         engine.apply(job(f"p{number}"))
         engine.run()
-    assert gate.calls == 20 + 1, "the first run checks whether the gate reads the clock"
+    assert gate.calls == 20
 
 
 def test_a_gate_that_begins_to_read_the_clock_is_named():

@@ -1,6 +1,7 @@
 """Replay a few events or rows, and keep the notes that the replay gives."""
 
 from gangsched import replay_trace
+from gangsched.replay.results.never_started import is_never_started
 from tests.scheduler.replay.traces import HEADER, write
 
 GPU = "nvidia.com/gpu"
@@ -19,7 +20,13 @@ def noted(trace, folder="", **options):
     replay = replay_trace(trace, on_note=lines.append, **options)
     replay.notes = [line.replace(folder, "") for line in lines]
     replay.warnings = [line.removeprefix("warning: ") for line in replay.notes if line.startswith("warning: ")]
+    replay.other_warnings = but_never_started(replay.warnings)
     return replay
+
+
+def but_never_started(warnings):
+    """Leave out the warning that only names the jobs which did not start."""
+    return [text for text in warnings if not is_never_started(text)]
 
 
 def columns(rows, names):

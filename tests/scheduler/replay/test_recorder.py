@@ -215,7 +215,8 @@ def test_a_results_warnings_name_no_trace():
     engine.run_until("5m")
     engine.finish("early")
     engine.run()
-    finished_early, missing_group = recorder.result().summary["warnings"]
+    never_started, finished_early, missing_group = recorder.result().summary["warnings"]
+    assert "did not start" in never_started
     assert "still waiting when marked as Succeeded" in finished_early
     assert missing_group.endswith("add podgroup/default/without-group, or correct the name")
 

@@ -6,6 +6,7 @@ from gangsched import Engine, replay_trace
 from gangsched_framework.durations import SECOND, TIME_LIMIT
 from tests.call_counts import calls_of
 from tests.scheduler.host.running import at, lasting, ran, started
+from tests.scheduler.replay.noted import but_never_started
 from tests.scheduler.why.manifests import dumped, loaded, node, obj, pod, template, with_meta
 from tests.training_manifests import dumped_kubeflow, job_set, kubeflow, replicated, role
 
@@ -165,7 +166,7 @@ def test_a_new_duration_beside_a_new_template_leaves_the_pods_their_template():
 
 def warnings_of(route, *added):
     if route == "replay":
-        return replayed(*added, operator_gangs="never").summary.get("warnings", [])
+        return but_never_started(replayed(*added, operator_gangs="never").summary.get("warnings", []))
     return ran(*added, finish_by_duration=True, operator_gangs="never").warnings
 
 

@@ -307,3 +307,21 @@ def test_run_until_ends_the_work_without_duration_that_starts_in_its_last_instan
     engine = loaded(node("n"), finish_by_duration=True, retry="on-release")
     engine.run_until(5 * SECOND, lambda: engine.apply(pod("brief", meta=lasting(0))))
     assert (engine.now, list(engine.cluster.pods)) == (5 * SECOND, [])
+
+
+def test_an_engine_and_a_replay_stop_a_loop_within_one_instant_at_the_same_count():
+    """The victim returns to the zone before its preemptor is tried again."""
+    nodes = [make_node(name).capacity(cpu=2).label("zone", "a").obj() for name in ("n1", "n2")]
+    victim = make_pod("victim").in_group("g").label("app", "g").requests(cpu=1).owner("ReplicaSet", "g")
+    first = [*nodes, make_pod_group("g").min_count(1).obj(), victim.obj()]
+    preemptor = make_pod("high").priority(10).requests(cpu=1).anti_affinity("zone", {"app": "g"}).obj()
+    trace = [{"gangsched_trace": 1}, {"t": 0, "add": first}, {"t": 20, "add": preemptor}]
+    replay = replay_trace(trace, policy="kube", until="40s", quiet=True)
+
+    engine = Engine()
+    engine.apply(first)
+    engine.run_until("20s", lambda: engine.apply(preemptor))
+    for each in (engine.fork(), engine):
+        each.run_until("40s")
+        assert each.lifecycle.victims.count == replay.summary["preemption"]["victims"] == 10
+        assert each.bindings["default/high"] == replay.bindings["default/high"]

@@ -99,4 +99,4 @@ def test_a_tree_of_which_a_quota_has_admitted_one_child_names_the_quota():
 
 def test_a_job_that_is_gone_draws_no_warning_that_its_quota_was_ignored():
     replay = played([node("n", 16), quota(4)], job("b", 2, TWO_GPUS), is_cancelled=True)
-    assert replay.warnings == []
+    assert replay.other_warnings == []

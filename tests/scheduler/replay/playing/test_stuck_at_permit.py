@@ -15,7 +15,7 @@ def warnings_after(waits, **options):
         def permit(self, state, pod, node_name):
             return next(answers, None)
 
-    return noted([row("a")], nodes="1x8gpu", gangs="none", plugins=[Holds], **options).warnings
+    return noted([row("a")], nodes="1x8gpu", gangs="none", plugins=[Holds], **options).other_warnings
 
 
 @pytest.mark.parametrize("retry", ["backoff", "on-release"])

@@ -3,7 +3,7 @@
 import pytest
 
 from gangsched.replay.results.caveats import FIRST_WAIT_ONLY
-from tests.scheduler.replay.noted import noted, row
+from tests.scheduler.replay.noted import but_never_started, noted, row
 
 CONFIG = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
 
@@ -143,4 +143,5 @@ CASES = {
 
 @pytest.mark.parametrize(("jobs", "nodes", "options", "caveats"), CASES.values(), ids=CASES)
 def test_a_caveat_is_given_just_when_it_applies(jobs, nodes, options, caveats):
-    assert noted(jobs, nodes=nodes, full_engine=True, **options).summary.get("warnings", []) == caveats
+    summary = noted(jobs, nodes=nodes, full_engine=True, **options).summary
+    assert but_never_started(summary.get("warnings", [])) == caveats

@@ -68,7 +68,8 @@ def test_several_kinds_without_nvidias_are_refused_if_a_job_asks_for_gpus():
 def test_what_counts_as_the_nodes_accelerator(resources, added, place, warning):
     replay = noted([row("a")], nodes=nodes(*resources), add_nodes=added)
     assert [name[:4] for name in replay.bindings.values()] == [place] * bool(place)
-    assert [warning in line for line in replay.notes if "warning: " in line] == [True] * bool(warning)
+    warnings = [line for line in replay.notes if "warning: " in line and "did not start" not in line]
+    assert [warning in line for line in warnings] == [True] * bool(warning)
 
 
 @pytest.mark.parametrize(

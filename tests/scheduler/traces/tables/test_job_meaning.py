@@ -7,6 +7,7 @@ import pytest
 from gangsched import GangschedError, compare, replay_trace
 from gangsched.traces.complaints import Complaints
 from tests.opened_traces import open_trace
+from tests.scheduler.replay.noted import but_never_started
 
 POLICIES = ["kube", "volcano", "fifo", "easy", "drf"]
 
@@ -208,7 +209,7 @@ QUEUES = [job(cpu=1, vc=name) for name in "aab"], [{"name": name, "cpu": 1, "vc"
 def test_a_limit_that_may_decide_the_result_is_in_the_answer(rows, nodes, policy, words):
     run = replay_trace(rows, nodes, policy=policy)
     warnings = run.summary.get("warnings", [])
-    assert [words in text for text in warnings] == ([True] if words else [])
+    assert [words in text for text in but_never_started(warnings)] == ([True] if words else [])
     assert compare(runs={"run": run}).warnings == warnings
 
 
