@@ -16,7 +16,7 @@ from attrs import evolve
 
 from gangsched.manifests.dumps.fields_of_others import fields_of_others
 from gangsched.manifests.dumps.server import trimmed_pod
-from gangsched.manifests.dumps.template_fields import merged_fields
+from gangsched.manifests.dumps.template_fields import recorded_fields
 from gangsched.manifests.reading.own_annotations import FIELDS_OF_OTHERS, ROLLED_OUT_KINDS
 from gangsched.manifests.reading.shapes import known_fields
 from gangsched.manifests.workloads.editing import Manifest, put
@@ -48,7 +48,7 @@ def redacted(manifest: Manifest) -> Manifest:
 def _note_fields_of_others(kept: Manifest, whole: Manifest) -> None:
     """Say which of a service's ``kept`` fields others have added, because the records that tell it are dropped."""
     if (of_others := fields_of_others(whole)) is not None:
-        paths = (path for path in of_others.paths & merged_fields(kept) if not any(map(reveals_credentials, path)))
+        paths = (path for path in of_others.paths & recorded_fields(kept) if not any(map(reveals_credentials, path)))
         record = evolve(of_others, paths=frozenset(paths))
         put(kept, ("metadata", "annotations", FIELDS_OF_OTHERS), record.text())
 

@@ -1,9 +1,11 @@
 """``whatif`` plays no rollout that a server refuses for an immutable field, and its check fails."""
 
+import json
 from copy import deepcopy
 
 import pytest
 
+from gangsched.redaction.file_filter import FileFilter
 from gangsched.redaction.redact import redacted
 from tests.dump_manifests import dumped
 from tests.rollout_manifests import dumped_deployment, leader_worker_set, nodes, service
@@ -41,7 +43,11 @@ def refused_after(old, new):
     return refusals(loaded(*nodes(6), old).whatif(add=[new]))
 
 
-FORMS = {"kubectl": stored_set, "dump": lambda: redacted(stored_set()), "manifest": written_set}
+def in_dump(stored):
+    return FileFilter().filtered(redacted(stored))
+
+
+FORMS = {"kubectl": stored_set, "dump": lambda: in_dump(stored_set()), "manifest": written_set}
 
 
 @pytest.mark.quick(every=1)
@@ -111,3 +117,45 @@ def test_a_jobs_refusal_fails_no_check_because_it_may_be_the_next_run():
     new = with_spec(old, parallelism=2, podFailurePolicy={"rules": rules})
     answer = loaded(*nodes(2), old).whatif(add=[new], fail_on="stranded")
     assert (answer.passes, refusals(answer)) == (True, ["(its podFailurePolicy cannot change)"])
+
+
+def test_a_label_that_a_dump_hides_is_no_change_of_the_selector():
+    manifest = written_set()
+    manifest["spec"]["selector"]["matchLabels"]["auth"] = "oidc"
+    manifest["spec"]["template"]["metadata"]["labels"]["auth"] = "oidc"
+    old = in_dump(dumped(deepcopy(manifest)))
+
+    assert "oidc" not in json.dumps(old)
+    assert refused_after(old, manifest) == []
+
+
+def managed_by(*managers):
+    """A StatefulSet with both optional fields. Each manager is its name, its operation, and the fields that it owns."""
+    stored = dumped(written_set(podManagementPolicy="Parallel"))
+    stored["metadata"].get("annotations", {}).pop("kubectl.kubernetes.io/last-applied-configuration", None)
+    stored["metadata"]["managedFields"] = [
+        {
+            "manager": name,
+            "operation": operation,
+            "time": f"2026-01-0{day}T00:00:00Z",
+            "fieldsV1": {"f:spec": {f"f:{field}": {} for field in ("selector", "serviceName", *fields)}},
+        }
+        for day, (name, operation, fields) in enumerate(managers, start=1)
+    ]
+    return stored
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize("form", [deepcopy, in_dump])
+@pytest.mark.parametrize("field", ["podManagementPolicy", "volumeClaimTemplates"])
+def test_an_omitted_field_is_refused_only_if_the_apply_would_remove_it(form, field):
+    both = ("podManagementPolicy", "volumeClaimTemplates")
+    manifest = written_set(podManagementPolicy="Parallel")
+    del manifest["spec"][field]
+
+    def refused(*managers):
+        return refused_after(form(managed_by(*managers)), manifest)
+
+    assert refused(("helm", "Apply", both)) == [f"(its {field} cannot change)"]
+    assert refused(("helm", "Apply", both), ("argocd", "Apply", ())) == []
+    assert refused(("kubectl-create", "Update", both)) == []

@@ -22,10 +22,10 @@ _OF_USERS_KEYS = ("matchLabels", "labels", "annotations")
 """No key of these maps has a default, and an empty value counts."""
 
 
-def changed_field(fields: Iterable[str], old: Raw, new: Raw) -> str:
+def changed_field(fields: Iterable[str], old: object, new: object) -> str:
     """Return the first of these dotted paths below ``spec`` that the two manifests store differently, or ''.
 
-    A field that ``new`` omits counts as removed. No patch can have added it, so the last manifest has stated it.
+    A field that ``new`` omits counts as removed.
     """
     for field in fields:
         path = field.split(".")
