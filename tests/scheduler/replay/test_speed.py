@@ -244,7 +244,8 @@ A100, NO_GPUS = ("a", 8, "A100"), ("c", 0, "")
     ],
 )
 def test_a_job_without_gpus_is_counted_if_the_speed_of_a_gpu_model_changes_its_time(nodes, speed, jobs, count):
-    replay = noted(jobs, nodes=[("name", "gpus", "model"), *nodes], policy="fifo", speed=speed)
+    table = [("name", "gpus", "model", "cpu"), *((*node, 96) for node in nodes)]
+    replay = noted(jobs, nodes=table, policy="fifo", speed=speed)
     assert [text for text in replay.warnings if "no GPU." in text] == [f"{JOBS_HAVE[count]} {WITHOUT_GPUS}"][:count]
 
 

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from gangsched import Engine, GangschedError, engine_at, replay_trace
+from gangsched import Engine, GangschedError, engine_at, make_pod_group, make_pods, replay_trace
 from gangsched.traces.cluster.nodes import nodes_from_rows
 from tests.scheduler.cli.command import gangsched, gangsched_json
 
@@ -32,12 +32,12 @@ def test_a_stated_amount_limits_and_has_a_utilisation(stated, name):
     assert run.summary["utilisation"] == {name: 1, "nvidia.com/gpu": 0.5}
 
 
-def test_one_empty_cell_leaves_the_clusters_total_unknown(capsys):
+def test_one_empty_cell_leaves_the_clusters_total_unknown():
     nodes = [NODE | {"memory": None}, NODE | {"name": "small", "memory": "1Gi"}]
-    run = replay_trace(JOBS, nodes, policy="fifo")
+    run = replay_trace(JOBS, nodes, policy="fifo", quiet=True)
     assert set(run.bindings.values()) == {"n1"}
     assert "memory" not in run.summary["utilisation"]
-    assert "the table gives no memory for 1 node" in capsys.readouterr().err
+    assert any("the table gives no memory for 1 node" in each for each in run.figures.warnings)
 
 
 def test_sinfo_states_no_memory_with_1(tmp_path):
@@ -113,3 +113,21 @@ def test_the_advice_on_a_bare_amount_of_memory_works_for_a_node_table():
         nodes_from_rows([NODE | {"Memory": 257_000}], print)
     (node,) = nodes_from_rows([NODE | {"memory_mib": 257_000}], print)
     assert node.allocatable.memory == 257_000 * 2**20
+
+
+def test_the_quotas_of_many_such_nodes_stay_quantities():
+    run = replay_trace(JOBS, [{"name": f"n{at}", "gpus": 8} for at in range(8200)], policy="kueue", quiet=True)
+    assert starts(run) == [0, 0]
+
+
+def test_a_node_that_why_adds_has_what_the_job_needs():
+    engine = Engine()
+    pods = make_pods(2, "g").requests(gpu=8, cpu=3).in_group("g").obj()
+    engine.apply(nodes_from_rows([NODE], print), make_pod_group("g").min_count(2).obj(), pods)
+    engine.run()
+
+    remedy = next(each for each in engine.why("g").remedies if each.kind == "add-nodes")
+
+    (added,) = remedy.change.document()["add"]
+    assert added["status"]["allocatable"].keys() == {"cpu", "nvidia.com/gpu", "pods"}
+    assert added["status"]["allocatable"]["cpu"] == "3"
