@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from gangsched import GangschedError, compare, replay_trace, sweep
+from gangsched.redaction.cells import without_quoted_cells
 from gangsched_framework.api import unresolvable
 from tests.scheduler.cli.command import gangsched
 
@@ -208,7 +209,8 @@ def test_the_note_of_a_replay_names_the_flags_that_bring_all_values_back():
     assert [HASH in Path("run", file).read_text() for file in ("run.json", "config.json")] == [False, False]
 
     assert advised_flags(gangsched(*command, *flags)) == []
-    assert not any("[dropped" in file.read_text() for file in Path("run").iterdir())
+    with_marks = [file.name for file in Path("run").iterdir() if "[dropped" in file.read_text()]
+    assert with_marks == ["summary.json"]  # a warning names the job with the login, and no message keeps one
     assert [HASH in Path("run", file).read_text() for file in ("run.json", "config.json")] == [True, True]
     assert rows_of("run/whole_jobs.csv")[0]["api_key"] == f"{KEY}2"
 
@@ -296,3 +298,10 @@ def test_an_error_loses_a_whole_command_that_begins_like_another():
     jobs = jobs_with("command", ["train --lr 0.1", "train --lr 0.1 --wandb swordfish"])
     with pytest.raises(GangschedError, match=r"cannot price \[dropped\] today"):
         compare(jobs, "1x8gpu", plugins=[Raises], quiet=True)
+
+
+@pytest.mark.parametrize("quote", [repr, json.dumps])
+def test_a_message_loses_a_cell_that_it_quotes_with_escapes(quote):
+    cell = "C:\\jobs\\train.py\n--wandb swordfish"
+
+    assert without_quoted_cells(f"cannot run {quote(cell)}", [("cmd", cell)])[11:].strip("'\"") == "[dropped]"

@@ -171,7 +171,7 @@ def test_a_result_with_shares_crosses_a_process_pool(policy):
 def test_a_cpu_log_shows_recorded_waits_slowdown_and_its_other_columns(tmp_path):
     header = ["submit", "start", "end", "cpus", "user", "why"]
     rows = [header, [0, 30, 130, 4, "ann", "test"], [10, 200, 205, 2.5, None, "=1"]]
-    run = replay_trace(rows, "1xcpu=4", policy="fifo", out=tmp_path)
+    run = replay_trace(rows, "1xcpu=4", policy="fifo", out=tmp_path, keep="trace_why")
     assert run.summary["recorded"]["waiting_seconds"] == {
         "count": 2,
         "mean": 110,
