@@ -34,9 +34,9 @@ class NewestFirst:
 def test_a_job_that_fails_on_the_empty_cluster_blocks_nobody_and_is_tried_again_at_each_release(
     policy, plugins, retries
 ):
-    """The wide job's third pod has 4 GPUs, and takes a node that one of its ten pods of 8 GPUs needs."""
+    """The GPUs add up for the wide job, but the node with the last four may run only one pod."""
     jobs = [row("wide", gpus=84, memory="84Gi"), row("a", 1, 9), row("b", 10, 5), row("c", 20, 5)]
-    replay = noted(jobs, nodes=["10x8gpu", "1x16gpu,memory=4Gi"], policy=policy, plugins=plugins)
+    replay = noted(jobs, nodes=["9x8gpu", "1x12gpu,pods=1"], policy=policy, plugins=plugins)
     assert columns(replay.jobs, "name placed") == [("wide", None), ("a", 1), ("b", 10), ("c", 20)]
     assert (replay.summary["path"], replay.summary["cycles"]) == ("job-level", 4 + retries)
 
