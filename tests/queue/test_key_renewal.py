@@ -4,6 +4,7 @@ import random
 import sys
 import weakref
 from collections import Counter
+from pathlib import PurePosixPath
 from types import ModuleType, SimpleNamespace
 
 import pytest
@@ -130,6 +131,31 @@ def test_an_installed_sort_finds_the_engine_in_its_own_globals(monkeypatch):
     module.engine = engine_with(module.Mine, 4, TWO_TEAMS)
     module.engine.run_ready()
     assert started(module.engine) == ["a0", "b0", "a1", "b1"]
+
+
+READS_CLUSTER = """
+def held(handle, job):
+    return sum(pod.name[0] == job.name[0] for node in handle.snapshot.nodes for pod in node.pods.values()), job.sequence
+"""
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize("file", ["/venv/lib/site-packages/helpers.py", "/home/me/sched.py"])
+def test_a_helper_may_read_the_cluster_through_the_handle_wherever_it_lies(file):
+    helpers = ModuleType(PurePosixPath(file).stem)
+    helpers.__file__ = file
+    exec(READS_CLUSTER, vars(helpers))
+
+    class Mine:
+        def __init__(self, args, handle):
+            self.handle = handle
+
+        def sort_key(self, job):
+            return helpers.held(self.handle, job)
+
+    engine = engine_with(Mine, 4, TWO_TEAMS)
+    engine.run_ready()
+    assert started(engine) == ["a0", "b0", "a1", "b1"]
 
 
 def test_a_key_may_read_a_variable_that_is_assigned_later():
