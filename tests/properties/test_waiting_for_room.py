@@ -10,6 +10,7 @@ from gangsched.engine.model.settings import SECOND
 from gangsched_framework.preemption.pod_preemption import PodPreemption
 from tests.budget import seeds
 from tests.claim_manifests import HOST, STORAGE, ZONE, gang, manifest, nodes_with, pod, pv, pvc, storage_class
+from tests.properties.test_repeated_failures import config
 from tests.properties.test_unseen_retries import counted
 
 GAPS = (0, 1, 3, 11, 45, 45, 90, 400)
@@ -77,6 +78,7 @@ class Story:
     def some_pod(self, rights, group=""):
         rng, name = self.rng, f"{self.rng.choice('abc')}{len(self.pods)}"
         stored = rng.choice([[], self.some_volume(name), self.some_volume(name), [pvc(name, of="late")]])
+        stored = [pvc(name, of="none")] if rng.random() < 0.05 else stored
         claims = [name] if stored else []
         made = pod(name, pvcs=claims, cpu=rng.choice((1, 2, 3, 4)), group=group, **rng.choice(RULES), **rights)
         made["metadata"]["labels"] = {"app": rng.choice("xy")}
@@ -182,6 +184,27 @@ def test_a_new_volume_wakes_a_pod_only_while_a_volume_plugin_rejects_it(has_room
         return engine.queue_state().parked[0].attempts
 
     assert attempts_after(zonal_volume("other")) - attempts_after() == attempts
+
+
+def rejectors_after_an_end(*objects, **options):
+    """The pod p waits beside one full node, half of which then becomes free."""
+    engine = Engine(on_warning=lambda _: None, **options)
+    engine.apply(node("n0", "b"), pod("stays", cpu=2, nodeName="n0"), pod("ends", cpu=2, nodeName="n0"), *objects)
+    engine.run_until("400s", lambda: engine.finish("pod/ends"))
+    engine.run_until("1h")
+    return engine.queue_state().parked[0].rejected_by["default/p"]
+
+
+def test_a_claim_that_pre_filter_refuses_is_no_lack_of_room():
+    assert rejectors_after_an_end(pvc("p", of="none"), pod("p", pvcs=["p"], cpu=3)) == ("VolumeBinding",)
+
+
+def test_a_selector_that_is_checked_after_the_resources_rejects_only_a_node_with_room():
+    profile = {"plugins": {"filter": {"enabled": [{"name": "NodeResourcesFit"}]}}}
+
+    rejectors = rejectors_after_an_end(pod("p", cpu=1, nodeSelector={ZONE: "a"}), **config(profiles=[profile]))
+
+    assert rejectors == ("NodeAffinity",)
 
 
 def test_room_in_the_right_zone_costs_one_cycle_however_many_unlike_pods_wait():

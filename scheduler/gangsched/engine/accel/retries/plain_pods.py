@@ -83,7 +83,8 @@ class PlainPodRetries:
             return None
         if (room := self._rooms.of(pod)) is not None:
             need = self._rooms.need_of(pod, with_volumes=not self._skipper.space.keeps_rejectors)
-            if (number := room.number_if_lacking(need)) is not None:
+            # A volume plugin without a rule may have refused the pod at PreFilter, whatever room there is.
+            if varying <= need.varying_rejectors and (number := room.number_if_lacking(need)) is not None:
                 return PodFailure(_kind_by_need(pod, need), verdict, varying, room=room, need=number)
         kind = self._kind(pod) if HINTS_BY_SPEC.issuperset(rejectors) else None
         return None if kind is None else PodFailure(kind, verdict, varying)

@@ -91,7 +91,7 @@ def _leading_volume_rules(framework: Framework, pod: Pod) -> tuple[tuple[HasRule
 
 
 def _checks_room_first(framework: Framework) -> bool:
-    """Whether only rules of the pod and the Node can refuse a pod before NodeResourcesFit does."""
+    """Whether the filters before NodeResourcesFit are exactly those that read only the pod and the Node."""
     names = [plugin.name for plugin in framework.filter_plugins]
     if FIT not in names:
         return False
@@ -99,4 +99,5 @@ def _checks_room_first(framework: Framework) -> bool:
     preparing = [ref.name for ref in framework.profile.points.get("preFilter", ())]
     evicting = [ref.name for ref in framework.profile.points.get("postFilter", ())]
     are_in_tree = all(is_in_tree(framework.plugins[name]) for name in (*up_to_fit, *preparing, *evicting))
-    return are_in_tree and HINTS_BY_SPEC.issuperset(up_to_fit) and _PRE_FILTERS_BY_POD.issuperset(preparing)
+    is_in_order = HINTS_BY_SPEC.intersection(names) == set(up_to_fit)
+    return are_in_tree and is_in_order and _PRE_FILTERS_BY_POD.issuperset(preparing)
