@@ -59,6 +59,10 @@ class RunEnd:
         self._idle_since = engine.now
         self._held_throughout: set[str] | None = None
         """The jobs that a plugin has held whenever a node was down in these idle hours. None if no node was down."""
+        self._confirmed: set[tuple[str, str]] = set()
+        """The held jobs with their plugins, at the latest instant of these idle hours."""
+        self._never_opened: set[str] | None = None
+        """The plugins that have held a job at each instant of these idle hours. None before the first."""
         self._has_tried_repairs = False
         self._helped_pod = ""
         """A pod that a trial has started with the nodes back. Every repair counts while it waits."""
@@ -72,14 +76,18 @@ class RunEnd:
 
     def end_instant(self, *, has_requeued: bool) -> None:
         """``has_requeued`` says that Kueue has evicted a job that only waited."""
+        if self._is_busy():
+            return
+        if not self._has_idled_in_vain():  # no retry confirms a refusal after that
+            self._confirmed = self._held_jobs.confirmed()
+            self._never_opened = _in_both(self._never_opened, {plugin for _, plugin in self._confirmed})
         failures = self._failures
-        if failures is None or self._is_busy():
+        if failures is None:
             return
         if has_requeued and not (self._has_work_ahead() or self._waits_for_time()):
             failures.timed_out_in_vain()
         if failures.awaits_repair():
-            held = self._held_jobs.jobs()
-            self._held_throughout = held if self._held_throughout is None else self._held_throughout & held
+            self._held_throughout = _in_both(self._held_throughout, {job for job, _ in self._confirmed})
 
     def note_progress(self) -> None:
         """Note that a job has arrived or succeeded. Random outages alone would keep a replay going for ever."""
@@ -93,7 +101,7 @@ class RunEnd:
 
     def _restart_idle_hours(self, time: int) -> None:
         self._idle_since = time
-        self._held_throughout = None
+        self._held_throughout = self._never_opened = None
         self._has_tried_repairs = False
 
     # --- the next instant ---------------------------------------------------------------------------------------------
@@ -179,7 +187,7 @@ class RunEnd:
         """A replay that has lasted up to ``until`` has waited as long as it may."""
         if not self._has_idled_in_vain() or (self._until is not None and self.is_cut()):
             return
-        for name in self._held_jobs.plugins():
+        for name in sorted(self._never_opened or ()):
             self._engine.api_server.warn(
                 f"the replay has stopped waiting for the plugin {name}, which reads the clock, after {IDLE_HOURS} "
                 "simulated hours; let its refusal_expires return when its refusal ends, or None for never"
@@ -273,3 +281,7 @@ class RunEnd:
         if self._until is not None and self.is_unfinished():
             return self._until
         return self.playback.last_change
+
+
+def _in_both(so_far: set[str] | None, now: set[str]) -> set[str]:
+    return now if so_far is None else so_far & now

@@ -266,3 +266,36 @@ def test_a_comparison_judges_those_jobs_and_a_sweep_counts_them(tmp_path):
     assert compare(jobs, "1x8gpu", policies=["fifo"], quiet=True).not_judged == []
     swept = sweep(jobs, "1x8gpu", policies=["fifo"], cache=tmp_path, quiet=True)
     assert ([run["never_placed"] for run in swept.runs], swept.warnings) == ([1], [])
+
+
+@pytest.mark.quick(every=1)
+@pytest.mark.parametrize("policy", ["fifo", "kube"])
+def test_a_window_that_has_opened_is_not_blamed_for_a_job_that_never_fits(policy):
+    replay = noted([row("wide", 10 * HOUR, gpus=24)], nodes="2x8gpu", policy=policy, plugins=[Filter])
+
+    assert starts(replay) == [None]
+    assert not on_clock(replay.warnings)
+
+
+@pytest.mark.quick(only=["fifo-Filter-19"])
+@pytest.mark.parametrize(("policy", "plugin", "seed"), [("fifo", Filter, 19), ("kueue", Gate, 3)])
+def test_a_refusal_from_before_a_long_outage_strands_no_job(policy, plugin, seed):
+    """The job needs both nodes, so nobody asks the plugin about it while one is down for the night."""
+    options = {"mtbf": "5d", "repair": "3d", "seed": seed, "columns": {"submit": "submit:s"}}
+
+    replay = noted(
+        [row("wide", 12 * HOUR, 2 * HOUR, gpus=16)], nodes="2x8gpu", policy=policy, plugins=[plugin], **options
+    )
+
+    (start,) = starts(replay)
+    assert start > 12 * HOUR + 25 * HOUR
+    assert Window.is_open_at(start)
+
+
+def test_a_filter_that_reads_the_clock_is_not_advised_to_be_stateless():
+    rows = [row("job", 7 * HOUR), row("later", 9 * HOUR)]
+
+    notes = "\n".join(noted(rows, nodes="1x8gpu", plugins=[Filter], columns={"submit": "submit:s"}).notes)
+
+    assert "retries run one by one because of Filter" in notes
+    assert "stateless" not in notes
