@@ -158,6 +158,6 @@ def test_each_member_is_reserved_on_trial_and_again_to_bind_with_a_state_of_its_
     engine.apply(node("a", size, rack="1"), node("b", 1, rack="2"), leaf("g", size, topology=topology), pods("g", size))
     engine.step()
     trial, binding = plugin.calls[-2 * size : -size], plugin.calls[-size:]
-    placed = [(key.partition("/")[2], where) for key, where in engine.bindings.items()]
+    placed = [(f"g-{at}", engine.bindings[f"default/g-{at}"]) for at in range(size)]
     assert [call[:3] for call in trial] == [(name, where, False) for name, where in placed]
     assert binding == [(name, where, True, name) for name, where in placed]
