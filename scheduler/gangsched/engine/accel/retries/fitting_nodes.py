@@ -10,7 +10,6 @@ from numpy.typing import NDArray
 
 from gangsched_framework.backfill import Request
 from gangsched_framework.columns import Mask
-from gangsched_framework.status import Rows
 
 Numbers = NDArray[np.int64]
 Amounts = Callable[[str], NDArray[np.int64]]
@@ -28,8 +27,9 @@ class FittingNodes:
     """
 
     def __init__(self, node_count: int) -> None:
-        self._requests: dict[str, NDArray[np.int64]] = {}  # by resource, then by number
-        self._seen: dict[str, NDArray[np.int64]] = {}  # by resource, the nodes' amounts that the counts stand for
+        self._resources: list[str] = []
+        self._requests = np.zeros((0, 0), np.int64)  # by number and resource
+        self._seen = np.zeros((0, node_count), np.int64)  # by resource and node, the amounts that were counted
         self._masks = np.zeros((1, node_count), np.bool_)
         self._lines = {self._masks[0].tobytes(): 0}  # the line of each mask, since most requests share theirs
         self._line_of = np.zeros(0, np.int64)  # by number
@@ -41,18 +41,18 @@ class FittingNodes:
         self._counts = _long_enough(self._counts, number, 0)
         self._sizes = _long_enough(self._sizes, number, 0)
         self._line_of = _long_enough(self._line_of, number, 0)
-        self._requests = {name: _long_enough(each, number, _NOT_ASKED) for name, each in self._requests.items()}
+        self._requests = _long_enough(self._requests, number, _NOT_ASKED)
 
     def add(self, number: int, request: Request, nodes: Mask, amounts: Amounts) -> None:
         """Count those of the ``nodes`` that could hold the request. ``follow`` must have seen these ``amounts``."""
         self.make_room_for(number)
-        fits = nodes.copy()
         for resource, amount in request:
-            if resource not in self._requests:
-                self._requests[resource] = np.full(len(self._counts), _NOT_ASKED)
-                self._seen[resource] = amounts(resource)
-            self._requests[resource][number] = min(amount, _MOST)
-            fits &= self._seen[resource] >= min(amount, _MOST)
+            if resource not in self._resources:
+                self._resources.append(resource)
+                self._requests = np.pad(self._requests, ((0, 0), (0, 1)), constant_values=_NOT_ASKED)
+                self._seen = np.vstack([self._seen, amounts(resource)])
+            self._requests[number, self._resources.index(resource)] = min(amount, _MOST)
+        fits = nodes & (self._requests[number, :, None] <= self._seen).all(axis=0)
         line = self._lines.setdefault(nodes.tobytes(), len(self._lines))
         self._masks = _long_enough(self._masks, line, False)
         self._masks[line] = nodes
@@ -61,16 +61,15 @@ class FittingNodes:
         self._counts[number] = np.count_nonzero(fits)
 
     def follow(self, amounts: Amounts) -> None:
-        """Count again on the nodes whose amounts have changed. The arrays are kept, so nobody may write to them."""
+        """Count again on the nodes whose amounts have changed."""
+        if not self._resources:
+            return
         before = self._seen
-        self._seen = {resource: amounts(resource) for resource in before}
-        has_changed = np.zeros(self._masks.shape[1], np.bool_)
-        for resource, now in self._seen.items():
-            has_changed |= now != before[resource]
-        rows = has_changed.nonzero()[0]
+        self._seen = np.array([amounts(resource) for resource in self._resources])
+        rows = (self._seen != before).any(axis=0).nonzero()[0]
         if len(rows):
             allowed = self._masks[:, rows][self._line_of]
-            self._counts += self._count(allowed, rows, self._seen) - self._count(allowed, rows, before)
+            self._counts += self._count(allowed, self._seen[:, rows]) - self._count(allowed, before[:, rows])
 
     def counts(self, numbers: Numbers) -> Numbers:
         """Return for each of the requests how many nodes could hold it."""
@@ -80,11 +79,10 @@ class FittingNodes:
         """Return for each of the requests how many nodes it was added with."""
         return self._sizes[numbers]
 
-    def _count(self, allowed: Mask, rows: Rows, amounts: dict[str, NDArray[np.int64]]) -> NDArray[np.int64]:
-        fits = allowed
-        for resource, requests in self._requests.items():
-            fits = fits & (requests[:, None] <= amounts[resource][rows])
-        counts: NDArray[np.int64] = fits.sum(axis=1)
+    def _count(self, allowed: Mask, amounts: Numbers) -> Numbers:
+        """Return by number how many of some nodes could hold the request. Both arrays have a column for each node."""
+        fits = (self._requests[:, :, None] <= amounts).all(axis=1)
+        counts: Numbers = (fits & allowed).sum(axis=1)
         return counts
 
 
