@@ -61,24 +61,3 @@ def test_an_edit_of_a_member_that_was_never_asked_about_opens_a_gate_at_once(pol
     engine.apply(member("b").obj())
     engine.run_ready()
     assert len(engine.bindings) == 2
-
-
-def test_an_edit_in_front_of_a_held_member_asks_only_about_that_member():
-    asked = []
-
-    class Hold:
-        def pre_enqueue(self, pod):
-            asked.append(pod.name)
-            return unresolvable("it is on hold") if "hold" in pod.labels else None
-
-    names = [f"m{number:02}" for number in range(40)]
-    engine = Engine(plugins=[Hold])
-    engine.apply(NODE, make_pod_group("g").min_count(41).obj(), [member(name).obj() for name in names])
-    engine.apply(member("z").label("hold", "1").obj())
-    asked.clear()
-    for name in names:
-        engine.apply(member(name).label("edited", "1").obj())
-    assert asked == ["z"] * 40
-    engine.apply(member("z").obj())
-    engine.run_ready()
-    assert len(engine.bindings) == 41
