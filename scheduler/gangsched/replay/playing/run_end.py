@@ -167,7 +167,7 @@ class RunEnd:
         return self._lasts_until is not None and self._lasts_until > self._engine.now
 
     def _waiting_pods(self) -> Iterator[Pod]:
-        return (pod for pod in self._engine.lifecycle.jobs.pods() if not (pod.node_name or pod.terminal))
+        return (pod for pod in self._engine.api_server.jobs.pods() if not (pod.node_name or pod.terminal))
 
     def _has_waiting_pods(self) -> bool:
         return next(self._waiting_pods(), None) is not None
@@ -202,7 +202,7 @@ class RunEnd:
         return failures.awaits_listed_repair() or (self._is_helped_pod_waiting() and failures.awaits_repair())
 
     def _is_helped_pod_waiting(self) -> bool:
-        pod = self._engine.lifecycle.jobs.pod(self._helped_pod)
+        pod = self._engine.api_server.jobs.pod(self._helped_pod)
         return pod is not None and not pod.node_name
 
     def _waits_for_repair(self, *, is_last_instant: bool = False) -> bool:
@@ -228,7 +228,7 @@ class RunEnd:
         if self._has_tried_repairs or self._is_helped_pod_waiting():
             return
         self._has_tried_repairs = True
-        name_of, held = self._engine.lifecycle.jobs.name_of, self._held_throughout or set()
+        name_of, held = self._engine.api_server.jobs.name_of, self._held_throughout or set()
         keys = [pod.key for pod in self._waiting_pods() if name_of(pod) not in held]
         if keys and (helped := self._first_to_start_with_nodes_back(keys)):
             self._helped_pod = helped
@@ -251,7 +251,7 @@ class RunEnd:
             self.begin_instant(time)
             self._engine.run_until(time, jump=True)
             for key in keys:
-                pod = self._engine.lifecycle.jobs.pod(key)
+                pod = self._engine.api_server.jobs.pod(key)
                 if pod is None or pod.node_name:
                     return key
             time = self._next_change()
