@@ -87,6 +87,20 @@ def test_a_comparison_matches_the_values_of_a_folder_with_those_of_a_replay():
     assert longest == [("[dropped 2]", 200)] * 2 + [("[dropped]", 100)] * 2
 
 
+def test_a_comparison_repeats_no_credential_from_the_warnings_of_a_summary():
+    replay_trace(table(), "1x8gpu", policy="fifo", out="run", quiet=True)
+    file = Path("run/summary.json")
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"warnings": [f"no node fits train --token={KEY}"]}))
+    compared = compare("jobs.csv", "1x8gpu", policies=["sjf"], runs=["run"], quiet=True)
+    assert "no node fits train --token=[dropped]" in compared.warnings
+
+
+def test_a_name_with_a_credential_goes_whole_from_the_jobs_that_did_not_start():
+    Path("jobs.csv").write_text(f"name,submit,duration,gpus\nok,0,60,8\ntrain --token=abcd1234 --wandb {KEY},0,60,16\n")
+    compared = compare("jobs.csv", "1x8gpu", policies=["fifo", "sjf"], processes=1, quiet=True)
+    assert compared.warnings[0].startswith("1 of 2 jobs did not start ([dropped])")
+
+
 @pytest.mark.slow
 @pytest.mark.usefixtures("sweeps_without_workers")
 @pytest.mark.parametrize("command", ["compare", "sweep"])
